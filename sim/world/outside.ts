@@ -283,7 +283,12 @@ export class Outside {
     if (this.edited.has(key.group))
       return outcome("failed", "foreign_change", "somebody else has changed the name", false);
     if (read !== undefined && read.epoch > key.epoch)
-      return outcome("failed", "stale_epoch", `the record carries epoch ${read.epoch}`, false);
+      return outcome(
+        "failed",
+        "stale_epoch",
+        `the record is from a later switch (number ${read.epoch})`,
+        false,
+      );
     if (this.#names.get(key.group) !== read) return null;
     const found = this.#contents.get(key.group);
     if (read !== undefined && found !== undefined && contents?.isKnown({ ...read, ...found }) === false)

@@ -70,7 +70,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/check which site serves, and name it/g, (operator, _, group) => nameServing(operator, group)],
   [/name the site that has your data/g, (operator, _, group) => nameSource(operator, group)],
   [
-    /somebody else has changed|no configuration that is known|the record carries epoch/gi,
+    /somebody else has changed|no configuration that is known|the record is from a later switch/gi,
     (operator, _, group) => operator.scene.world.outside.deleteName(group),
   ],
   [

@@ -18,6 +18,7 @@ import { fitnessAt } from "../core/model/diagnose.js";
 import { isRejoinFailure, withoutQuoted } from "../core/model/legacy-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import type { Obstacle } from "../core/model/readiness.js";
+import { isUnbuilt } from "../core/model/unbuilt-standby.js";
 import type { Paint } from "./terminal.js";
 import { listed, span } from "./words.js";
 
@@ -35,7 +36,7 @@ export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[
   // A witness of an older release sends no `lastSwitch`.
   const { lastLoss, lastSwitch: last = lastLoss, source } = data;
   const isNews = last !== undefined && last.epoch !== shownEpoch && briefLoss(last) !== null;
-  const losses = isNews ? [`after the switch of epoch ${last.epoch}, ${describeLoss(last)}`] : [];
+  const losses = isNews ? [`after the last switch, ${describeLoss(last)}`] : [];
   const sites = data.sites.toSorted((a, b) => Number(b.site === source) - Number(a.site === source));
   return [
     { ...promiseOf(report, data), notes: [] },
@@ -46,6 +47,7 @@ export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[
 
 /** A switch's data loss in a few words, for a headline; null: nothing suggests a loss. */
 export function briefLoss(loss: DataLoss | undefined): string | null {
+  if (loss?.setAside?.transactions === 0) return null;
   if (loss?.setAside !== undefined) return `${formatTransactions(loss.setAside)} left behind`;
   return mayHaveLost(loss) ? "data may be lost" : null;
 }
@@ -62,9 +64,11 @@ export function dataLines(report: GroupReport, paint: Paint, shownEpoch?: number
 export function shortDataLines(report: GroupReport, paint: Paint): string[] {
   const [promise, ...points] = dataPoints(report);
   if (report.data === undefined || promise === undefined) return [];
-  const rest = points.flatMap(({ site, tone, text, notes }) =>
-    tone === "fine" ? notes.map((note) => `${site}: ${note}`) : [text, ...notes],
-  );
+  const rest = points.flatMap(({ site, tone, text, notes }) => {
+    if (tone === "fine") return notes.map((note) => `${site}: ${note}`);
+    // The failing checks have said that the site is silent.
+    return tone === "unknown" && isDown(report, site) ? [] : [text, ...notes];
+  });
   return [
     `data: ${promise.tone === "fine" ? formatAllowedLoss(report.data.lossBytes) : paint.yellow(promise.text)}`,
     ...rest.map((line) => paint.yellow(`  ${line}`)),
@@ -81,7 +85,11 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
   const { data, readiness, standing } = report;
   if (data === undefined || data.source === null) return report;
   const shown = data.sites.filter((one) => currentFacts(data, one) !== null);
-  const answers = shown.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
+  // A verdict on a silent database repeats its last report, which may say that it is writable.
+  const judged = data.sites.filter(
+    (one) => shown.includes(one) || isReplaced(data, one) || isDown(report, one.site),
+  );
+  const answers = judged.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
   const brief = <T extends { readonly message: string }>(one: T): T => ({
     ...one,
     message: answers.reduce(withoutQuoted, one.message),
@@ -92,7 +100,7 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
     );
   // A verdict on which witnesses disagree adds information, so it is kept.
   const isRepeat = (one: TargetVerdict): boolean =>
-    shown.some(({ site }) => fitnessAt(report, site) === one) &&
+    judged.some(({ site }) => fitnessAt(report, site) === one) &&
     one.verdict !== "unknown" &&
     (one.up.length === 0 || one.down.length === 0);
   return {
@@ -137,19 +145,17 @@ function promiseOf(
       }
     : {
         tone: "care",
-        text: `NOT SYNCHRONOUS now: commits wait only for ${source}, so no other site may take over`,
+        text: `NOT SYNCHRONOUS now: only ${source} has the newest writes, so no other site may take over`,
       };
 }
 
 function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPoint {
   const { site, facts, ageMs, unfit, rejoinFailure } = one;
   if (facts === null) return { tone: "unknown", text: `${site}: no report on its database`, notes: [] };
-  if (currentFacts(data, one) === null)
-    return {
-      tone: "unknown",
-      text: `${site}: no report for ${span(ageMs ?? 0)}; its last role was ${facts.role}`,
-      notes: [],
-    };
+  if (currentFacts(data, one) === null) {
+    const last = isReplaced(data, one) ? "it is no longer the primary" : `its last role was ${facts.role}`;
+    return { tone: "unknown", text: `${site}: no report for ${span(ageMs ?? 0)}; ${last}`, notes: [] };
+  }
   const { role, problem, progress, diverged } = facts;
   if (diverged?.isWaiting === true)
     return {
@@ -170,6 +176,7 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
   });
   if (progress !== undefined) return point(false, `rejoining, ${progress}`);
   if (role === "primary" && problem !== undefined) return point(false, `primary, but ${problem}`);
+  if (isUnbuilt(report, site)) return point(true, "empty until the group is enabled");
   if (role === "primary")
     return point(site === (data.source ?? report.group.observed?.site), formatPrimary(facts));
   if (role !== "standby")
@@ -186,6 +193,15 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
   const { verdict, answer } = fitnessAt(report, site) ?? {};
   if (verdict === "up") return point(!isDetached, `${text}, ${isDetached ? "still counted as fit" : "fit"}`);
   return point(false, `${text}, NOT FIT: ${unfit ?? answer ?? "no majority has judged it yet"}`);
+}
+
+function isDown({ sites }: GroupReport, site: string | undefined): boolean {
+  return sites.some((one) => one.site === site && one.verdict === "down");
+}
+
+/** Whether the site's last report is from before another site took over from it. */
+function isReplaced({ source }: DataReport, { site, facts }: SiteData): boolean {
+  return facts?.role === "primary" && source !== null && site !== source;
 }
 
 function formatPrimary({ timeline, holdsCommits, awaitsStandby, retainedBytes = 0 }: DataFacts): string {

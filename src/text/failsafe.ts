@@ -26,7 +26,7 @@ export function failsafeLines({ failsafe }: GroupReport, status: StatusReport, p
   return [["available", "pending", "off"].includes(failsafe.state) ? line : paint.yellow(line)];
 }
 
-/** "a serves shop on the promise of b-1"; null if no group depends on the failsafe. */
+/** "a keeps serving shop with the consent of agent b-1"; null if no group depends on the failsafe. */
 export function formatInUse(failsafes: readonly (FailsafeStatus | undefined)[]): string | null {
   const messages = failsafes.flatMap((one) => (one?.state === "in_use" ? [one.message] : []));
   if (messages.length === 0) return null;

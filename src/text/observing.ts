@@ -4,6 +4,7 @@ import { observedSite } from "../core/model/diagnose.js";
 import { agentTarget } from "../core/model/lease.js";
 import { withheldMove } from "../core/model/legacy-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
+import { isAwaitedCopy, isUnbuilt } from "../core/model/unbuilt-standby.js";
 import { formatExpected } from "./readiness.js";
 import { isWithoutService } from "./service.js";
 
@@ -38,13 +39,18 @@ export function describeObserved(report: GroupReport, site: string): Observed {
   const { to = null, outage = null } = readiness ?? {};
   const withheld = withheldMove(standing);
   const missing = readiness?.obstacles.find(({ code }) => code === "agents_missing");
+  const empty = readiness?.obstacles.find(isAwaitedCopy)?.site;
+  const unable =
+    empty === undefined
+      ? "could not fail over now"
+      : `can fail over once \`enable\` has copied the database to ${empty}`;
   const lacksAgent = sites.some((one) => one.site === withheld?.to && one.targets.some(isAwaitedAgent));
   const proviso = `${withheld?.needsFitData ? " if its data is fit" : ""}${lacksAgent ? ", had its agents been running" : ""}`;
   const outlook =
     withheld !== undefined
       ? `would have failed over to ${withheld.to}${proviso}`
       : to === null || outage === null
-        ? (missing?.message ?? "could not fail over now")
+        ? (missing?.message ?? unable)
         : `would fail over to ${to} ${formatExpected(outage)}`;
   return { site, isDown, serving, outlook };
 }
@@ -65,8 +71,9 @@ export function isAwaitedAgent({ target, verdict, required }: TargetVerdict): bo
 /** The next step towards enabling the first observed group; null if there is none, or a site needs repair first. */
 export function nextSetupStep({ groups, members }: StatusReport): string | null {
   const report = groups.find((one) => observedOf(one) !== null);
-  if (report === undefined || report.sites.some(({ verdict }) => verdict === "down")) return null;
+  if (report === undefined) return null;
   const { group, sites } = report;
+  if (sites.some(({ site, verdict }) => verdict === "down" && !isUnbuilt(report, site))) return null;
   if (members.length < WITNESSES_MIN) {
     const bare = sites.find(({ site }) => !members.some(({ member }) => member.site === site));
     return `you need ${WITNESSES_MIN} witnesses: pointsman invite witness${bare === undefined ? "" : ` --site ${bare.site}`}`;

@@ -11,8 +11,11 @@ import { briefLoss } from "./data.js";
 import type { Paint } from "./terminal.js";
 import { span } from "./words.js";
 
-/** The lines of a plan; `nowMs` is cluster time, and `shown` is the text above it on the same screen. */
-export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""): string[] {
+/**
+ * The lines of a plan; `nowMs` is cluster time, and `shown` is the text above it on the same screen. `isShort` leaves
+ * out the epoch.
+ */
+export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = "", isShort = false): string[] {
   const sentences = plan.steps.flatMap((step) => (step.outcome === null ? [] : [step.outcome.message]));
   let above = shown;
   const once = (text: string): string => {
@@ -22,7 +25,7 @@ export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""):
     return brief;
   };
   const lines = [
-    once(`${plan.kind} ${plan.from ?? "(none)"} → ${plan.to}, epoch ${plan.epoch}: `) +
+    once(`${plan.kind} ${plan.from ?? "(none)"} → ${plan.to}${isShort ? "" : `, epoch ${plan.epoch}`}: `) +
       planStatus(plan, nowMs, paint, once),
     once(`because ${plan.reason}${askedBy(plan)}`),
     plan.steps.map((step) => renderStep(step, nowMs, paint)).join(paint.dim(" · ")),

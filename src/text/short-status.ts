@@ -4,20 +4,24 @@
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { primaryOf } from "../core/model/diagnose.js";
+import { agentTarget } from "../core/model/lease.js";
 import {
   planWaits,
   reworded,
+  withoutEpochs,
   withoutEvidence,
   withoutHold,
   withoutHoldReason,
   withoutPrimaryDown,
 } from "../core/model/legacy-text.js";
+import type { TargetVerdict } from "../core/model/observation.js";
 import type { Obstacle } from "../core/model/readiness.js";
+import { isUnbuilt } from "../core/model/unbuilt-standby.js";
 import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines } from "./failsafe.js";
 import { isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
-import { failingChecks } from "./matrix.js";
+import { failingChecks, shortTarget } from "./matrix.js";
 import {
   blockingAgents,
   isAwaitedAgent,
@@ -47,11 +51,15 @@ const CAUTIONS: Readonly<Record<string, string>> = {
   agent_in_witness: "stopping a witness also stops the agent that runs inside it",
 };
 
+/** The obstacles and warnings on the screen so far, with the group that they are listed for. */
+type Said = Map<string, GroupReport>;
+
 /** `report` may have its groups in brief; `full` then has the details of the groups that `overviewOf` shows. */
 export function renderShortStatus(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
   const isStandbyShown = sharedStandby(headlineOutcomes(status)) !== null;
-  const render = (one: GroupReport): string[] => groupLines(one, details, paint, isStandbyShown);
+  const said: Said = new Map();
+  const render = (one: GroupReport): string[] => groupLines(one, details, paint, isStandbyShown, said);
   const lines = [
     ...headlines(status, paint),
     ...countLines(status),
@@ -67,7 +75,7 @@ export function renderShortStatus(report: StatusReport, full: StatusReport, pain
   if (next !== null) lines.push(`Next: ${next}`);
   else if (troubled !== undefined && isLed(status) && !status.selection?.brief)
     lines.push(paint.dim(`To see more: pointsman explain ${troubled}, or pointsman status --verbose`));
-  return reworded(lines.join("\n"));
+  return withoutEpochs(reworded(lines.join("\n")));
 }
 
 function clusterLines(status: StatusReport, paint: Paint): string[] {
@@ -106,6 +114,7 @@ function groupLines(
   status: StatusReport,
   paint: Paint,
   isStandbyShown: boolean,
+  said: Said,
 ): string[] {
   const report = withoutDataReasons(whole);
   const { group, sites, failsafe, readiness } = report;
@@ -135,14 +144,44 @@ function groupLines(
     ...(hasLeader
       ? [
           ...policyLines(withShortReasons(report), status, paint),
-          ...readinessLines(withShortReasons(report), status, paint, isStandbyShown),
-          ...failingChecks(report, status.witnesses, status.clusterTimeMs).map(paint.yellow),
+          ...readinessLines(withShortReasons(report), status, paint, isStandbyShown, said),
+          ...checkLines(report, status, (one) => isAgentShown(one, report, said)).map(paint.yellow),
         ]
       : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
     ...(isFailsafeShown ? [] : failsafeLines(report, status, paint)),
     ...(hasLeader ? shortDataLines(whole, paint) : dataLines(whole, paint)),
   ];
   return [head, ...indent(lines, 2)];
+}
+
+/** The failing checks, except those that are `isKnown`, and those of a standby that has yet to be built. */
+function checkLines(
+  report: GroupReport,
+  { witnesses, clusterTimeMs }: StatusReport,
+  isKnown: (target: TargetVerdict) => boolean,
+): string[] {
+  const sites = report.sites.map((at) => ({
+    ...at,
+    targets: at.targets.filter(
+      (one) => !isKnown(one) && !(one.verdict === "down" && isUnbuilt(report, at.site) && !isAgent(one)),
+    ),
+  }));
+  return failingChecks({ ...report, sites }, witnesses, clusterTimeMs);
+}
+
+function isAgent({ target }: TargetVerdict): boolean {
+  return target.includes(`/${agentTarget("")}`);
+}
+
+/** Whether a group above has shown that this agent is silent. */
+function isAgentShown(target: TargetVerdict, { group }: GroupReport, said: Said): boolean {
+  const isSame = (one: TargetVerdict): boolean =>
+    isAgent(one) &&
+    one.verdict === "down" &&
+    one.answer === undefined &&
+    shortTarget(one.target) === shortTarget(target.target);
+  const above = [...said.values()].filter((one) => one.group.id !== group.id);
+  return isSame(target) && above.some(({ sites }) => sites.some(({ targets }) => targets.some(isSame)));
 }
 
 function observedLines(
@@ -152,16 +191,12 @@ function observedLines(
   paint: Paint,
 ): string[] {
   const { standing, readiness } = report;
-  const { members, witnesses, clusterTimeMs } = status;
+  const { members, clusterTimeMs } = status;
   // `nextSetupStep` asks for the missing witnesses and agents.
   const shown = ["observing", "agents_missing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
   const obstacles = readiness?.obstacles.filter(({ code }) => !shown.includes(code)) ?? [];
   const isShown =
     standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
-  const sites = report.sites.map((at) => ({
-    ...at,
-    targets: at.targets.filter((one) => !isAwaitedAgent(one)),
-  }));
   const problems = [
     ...groupWarnings(report, clusterTimeMs),
     ...(standing.noteworthy && !isShown ? [standing.message] : []),
@@ -176,7 +211,7 @@ function observedLines(
     `${blocking.length === 0 ? "changes nothing" : "only observes"}; ${outlook}`,
     ...blocking.map(paint.red),
     ...problems.map((text) => paint.yellow(`! ${text}`)),
-    ...failingChecks({ ...report, sites }, witnesses, clusterTimeMs).map(paint.yellow),
+    ...checkLines(report, status, isAwaitedAgent).map(paint.yellow),
   ];
 }
 
@@ -212,7 +247,7 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
   const lines = shown.map((text) => paint.yellow(`! ${text}`));
   if (plan === null || (plan.status === "done" && outcomeOf(report, nowMs) === null)) return lines;
   if (plan.status !== "done" || plan.kind === "rollback") {
-    const [first = "", ...rest] = renderPlan(plan, nowMs, paint, shown.join("\n"));
+    const [first = "", ...rest] = renderPlan(plan, nowMs, paint, shown.join("\n"), true);
     return [...lines, first, ...indent(rest, 2)];
   }
   const mayReturn =
@@ -230,6 +265,7 @@ function readinessLines(
   status: StatusReport,
   paint: Paint,
   isStandbyShown: boolean,
+  said: Said,
 ): string[] {
   const { readiness, standing } = report;
   if (readiness === undefined) return [`failover: ${formatFailover(report, status.clusterTimeMs, false)}`];
@@ -248,9 +284,14 @@ function readinessLines(
   );
   const when = needsApproval || outage === null ? "after your approval" : formatExpected(outage);
   const answer = state === "ready" ? `ready: would fail over to ${to} ${when}` : first;
+  const problems = obstacles.length > 0 ? [first, ...rest] : rest;
+  const key = problems.join("\n");
+  const earlier = problems.length > 0 ? said.get(key) : undefined;
+  if (problems.length > 0 && earlier === undefined) said.set(key, report);
+  const label = obstacles.length === 0 ? "warning" : state === "pending" ? "not ready yet" : "NOT READY";
   return [
-    ...(obstacles.length === 0 && readiness.obstacles.length > 0 ? [] : [answer]),
-    ...rest,
+    ...(readiness.obstacles.length === 0 ? [answer] : []),
+    ...(earlier === undefined ? problems : [paint.yellow(`${label}: the same as for ${earlier.group.id}`)]),
     ...(caution === undefined
       ? []
       : [

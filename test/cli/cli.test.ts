@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, it, type TestContext } from "node:test
 import { epoch, logIndex, nodeId } from "../../src/core/base/ids.js";
 import type { AdminRequest, MembersReport, PlanRemedy } from "../../src/core/model/admin.js";
 import type { RefusalCode } from "../../src/core/model/code.js";
-import type { Plan } from "../../src/core/model/state.js";
+import type { AuditRecord, Plan } from "../../src/core/model/state.js";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
 import { freePort } from "../support/ports.js";
 import { SILENT_LOG } from "../support/silent-log.js";
@@ -143,6 +143,44 @@ describe("reads", () => {
     const none = await run(["history", "ghost", "-a", address]);
     assert.equal(none.exit, 1);
     assert.match(none.stderr, /ghost/, "that there is no such group, and not that nothing happened to it");
+  });
+});
+
+describe("history", () => {
+  const seen = (index: number): AuditRecord => ({
+    ...record(index, 0),
+    kind: "observation",
+    message: "site a of shop: target web seen down by w-a (refused)",
+  });
+  const decided = (index: number, group = "shop"): AuditRecord => ({
+    ...record(index, 0, group),
+    kind: "decision",
+  });
+  const shown = async (...words: string[]): Promise<{ places: string; stderr: string }> => {
+    backend.records = [decided(1), seen(2), decided(3), record(4, 0), decided(5, "other"), seen(6), seen(7)];
+    const { stdout, stderr } = await run(["history", ...words, "-a", address]);
+    return { places: stdout.match(/(?<=#|"index":)\d+/g)?.join(" ") ?? "", stderr };
+  };
+
+  it("shows decisions and outcomes, and says how to see the rest", async () => {
+    const { places, stderr } = await shown();
+    assert.equal(places, "1 3 5");
+    assert.match(stderr, /observations.*--details/);
+    for (const flag of ["--details", "--json"])
+      assert.deepEqual(await shown(flag), { places: "1 2 3 4 5 6 7", stderr: "" });
+  });
+
+  it("counts only shown records towards the limit, with every filter", async () => {
+    const newest = await shown("-n", "2");
+    assert.equal(newest.places, "3 5");
+    assert.match(newest.stderr, /these are the newest 2/);
+    assert.equal((await shown("shop", "-n", "2")).places, "1 3");
+    const first = await shown("--since", "0", "-n", "2");
+    assert.equal(first.places, "1 3");
+    const next = await shown("--since", /--since (\S+)/.exec(first.stderr)?.[1] ?? "", "-n", "2");
+    assert.equal(next.places, "5");
+    assert.doesNotMatch(next.stderr, /there are more/);
+    assert.match((await shown("--since", "5")).stderr, /^[^\n]*--details\n$/);
   });
 });
 

@@ -42,10 +42,8 @@ for (const sites of [2, 3])
     );
     const heal = world.network.impose("site a", ANYWHERE, { cut: true });
     world.run(25_000);
-    assert.match(
-      await printed("status"),
-      /^shop failed over to b \(data may be lost\).*a: no report for 2\d s/s,
-    );
+    assert.match(await printed("status"), /^shop failed over to b \(data may be lost\)/);
+    assert.match(await printed("status -v"), /a: no report for 2\d s; it is no longer the primary/);
     assert.equal(metric("retained_bytes", "a"), undefined);
     assert.equal(metric("last_loss_epoch"), 2);
     for (const line of ["status", "explain shop", "history shop --moves"])
@@ -111,7 +109,8 @@ test("a primary that writes alone does not look synchronous, nor its dead standb
   assert.match(await printed("plan shop --to b"), /confirm that b has every write.*commit a test write/s);
   standby.powerOff();
   world.run(20_000);
-  assert.match(await printed("status"), /NOT SYNCHRONOUS now: commits wait only for a.*b: no report for/s);
+  assert.match(await printed("status"), /NOT SYNCHRONOUS now: only a has the newest writes/);
+  assert.match(await printed("status -v"), /b: no report for 2\d s; its last role was standby/);
   assert.deepEqual([metric("synced", "b"), metric("behind_bytes", "b")], [0, undefined]);
   assert.match(notes(), /not ready for a failover/);
 });

@@ -14,7 +14,7 @@ test("status and agents say who promises, and status says so without a leader to
 
   for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
   world.run(12_000);
-  const inUse = `a serves shop on the promise of ${standby.agent}`;
+  const inUse = `a keeps serving shop with the consent of agent ${standby.agent}`;
   assert.equal((await printed("status")).split("\n")[0], `NO LEADER; ${inUse}; no failover is possible`);
   assert.match(await printed("status --check"), new RegExp(`CRITICAL: there is no leader.*${inUse}`));
   assert.ok(page().overview.answer.headline.includes(inUse));
@@ -98,7 +98,7 @@ test("--primary-off lets a switch that waits at its fence go on, and follows it"
     groupFindings(report(), 0).some(({ level, text }) => level === "critical" && /silent hosts/.test(text)),
   );
   assert.match(groupFacts(report(), [], 0).advice ?? "", /switchover shop --to b --primary-off/);
-  assert.ok((await printed("status")).includes(`may still be serving on the promise of ${standby.agent}`));
+  assert.ok((await printed("status")).includes(`may still be serving with the consent of ${standby.agent}`));
   const { lastEpoch } = report().group;
   world.watch({
     onState: ({ witness }) => {

@@ -54,7 +54,7 @@ it("moves to no site that fails its check for promotion, until it passes or a pe
   const moved = await ask("switchover", "shop", "--to", "b", "--despite-checks", "--wait");
   assert.equal(moved.exit, 0, moved.output);
   const history = await ask("history", "shop");
-  assert.match(history.output, /asked for by .*, although site b fails its checks for promotion/);
+  assert.match(history.output, /, by .*, although site b fails its checks for promotion/);
   // Back at a by hand; then a fails once more, and b has caught up.
   const again = await serve(a.port);
   await told(/^ +a +up/m);

@@ -315,7 +315,7 @@ for (const { isStopped, name } of [
       const { epoch } = (await settled(on)).group.ticket;
       await on.service("a").powerOff();
       await on.report("a is down, and b is passed over", ({ standing }) =>
-        standing.message.includes("cannot take the ticket"),
+        standing.message.includes("cannot become primary"),
       );
       await on.service("a").start();
       await on.served("a");

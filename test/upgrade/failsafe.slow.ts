@@ -98,7 +98,7 @@ test(`a cluster of ${RELEASE.version} gets the failsafe by upgrading, and status
         await on.served("a", clockMs() + 2 * LEASE_MS);
       },
       "a",
-      /NO LEADER; a serves shop on the promise of b/,
+      /NO LEADER; a keeps serving shop with the consent of agent b/,
     );
     await act(t, "the majority returns, and a killed service still fails over", async () => {
       await Promise.all([on.witness("b").start(), on.witness("c").start()]);
@@ -125,7 +125,7 @@ for (const release of WITH_INIT.filter((one) => one !== RELEASE))
           on.host(host).install(THIS);
           await on.agent(host).reload();
           await on.served("a", clockMs() + 2 * LEASE_MS);
-          await statusSays(on, "a", /NO LEADER; a serves shop on the promise of b/);
+          await statusSays(on, "a", /NO LEADER; a keeps serving shop with the consent of agent b/);
           assert.deepEqual(on.shuts("a"), []);
           assert.deepEqual(on.kernels.b, [], "the standby let traffic in");
         });

@@ -1,13 +1,15 @@
 /**
- * `pointsman history [GROUP]`: the newest audit records, or a page of them from a position in the log. With `--moves`,
- * the group's last moves, which are kept longer than the records.
+ * `pointsman history [GROUP]`: the newest decisions and outcomes, or a page of them from a position in the log.
+ * `--details` and `--json` have every audit record. With `--moves`, the group's last moves, which are kept for longer.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeLoss } from "../../core/model/data-text.js";
-import { reworded } from "../../core/model/legacy-text.js";
+import { namesRequester, readObservation, reworded } from "../../core/model/legacy-text.js";
 import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { HISTORY_LIMIT_MAX, type Place } from "../../protocol/admin/requests.js";
+import { historyAnswer } from "../../protocol/admin/history.js";
+import { HISTORY_LIMIT_MAX, type HistoryQuery, type Place } from "../../protocol/admin/requests.js";
+import type { HistoryPage } from "../../protocol/admin/wire.js";
 import { renderRecords } from "../../text/record.js";
 import { columns, indent } from "../../text/table.js";
 import { type Cli, type Paint, printable } from "../../text/terminal.js";
@@ -26,7 +28,7 @@ interface HistoryOptions extends ClientOptions {
 export function registerHistory(program: Command, cli: Cli): void {
   const command = program
     .command("history")
-    .description("show what happened, oldest first (--json: one record per line)")
+    .description("show decisions and outcomes, oldest first (--json: every record, one per line)")
     .argument("[group]", "only this group", parseName)
     .option(
       "--since <index>",
@@ -34,7 +36,7 @@ export function registerHistory(program: Command, cli: Cli): void {
       parsePlace,
     )
     .option("-n, --limit <count>", "maximum number of records", parseLimit, 100)
-    .option("-d, --details", "also show the evidence and the output of hooks", false)
+    .option("-d, --details", "also show observations, evidence and hook output", false)
     .addOption(
       new Option(
         "--moves",
@@ -46,23 +48,43 @@ export function registerHistory(program: Command, cli: Cli): void {
   withClientOptions(command).action(async (group: string | undefined, options: HistoryOptions) => {
     if (options.moves) return await showMoves(group, options, cli);
     const { since = null, limit, details } = options;
-    const { answer: page } = await ask(options, cli.note, async (connection, deadline) => {
-      const found = await connection.history({ group: group ?? null, since, limit }, deadline.leftMs);
+    const isWhole = details || options.json;
+    // The limit counts the records that are shown, and a witness cannot select those.
+    const query = { group: group ?? null, since, limit: isWhole ? limit : HISTORY_LIMIT_MAX };
+    const { answer } = await ask(options, cli.note, async (connection, deadline) => {
+      const found = await connection.history(query, deadline.leftMs);
       if (group === undefined || !("records" in found) || found.records.length > 0) return found;
       // Distinguish "nothing happened" from "there is no such group".
       const known = await connection.request({ kind: "explain", group }, deadline.leftMs);
       return known.kind === "refused" ? known : found;
     });
+    const page = isWhole ? answer : mainRecords(answer, { ...query, limit });
     if (page.truncatedBeforeIndex !== null)
       cli.note(
         `older records were dropped; the oldest one left is #${page.truncatedBeforeIndex}. The last moves are kept: pointsman history ${group ?? "GROUP"} --moves`,
       );
     if (options.json) for (const record of page.records) cli.json(record);
     else for (const line of renderRecords(page.records, { details, paint: cli.paint })) cli.out(line);
-    if (page.records.length === 0)
+    if (answer.records.length === 0)
       cli.note(group === undefined ? "no records" : `no records of group ${group}`);
     if (page.more) cli.note(moreRemark(since === null, page.records));
+    if (!isWhole && answer.records.some(isDetail))
+      cli.note("to see each witness's observations and the start of each step too, add --details");
   });
+}
+
+/** The page that `query` asks for, of those among `all` records that are no details. */
+function mainRecords(all: HistoryPage, query: HistoryQuery): HistoryPage {
+  const { records, more } = historyAnswer(
+    all.records.filter((record) => !isDetail(record)),
+    query,
+  );
+  const reachesBack = query.since !== null || !more;
+  return { records, more, truncatedBeforeIndex: reachesBack ? all.truncatedBeforeIndex : null };
+}
+
+function isDetail({ kind, message }: AuditRecord): boolean {
+  return kind === "step_begun" || (kind === "observation" && readObservation(message) !== null);
 }
 
 async function showMoves(group: string | undefined, options: HistoryOptions, cli: Cli): Promise<void> {
@@ -98,7 +120,8 @@ function parseLimit(text: string): number {
 export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
   return printable(moves).flatMap((move, at) => {
     const { kind, from, to, epoch, by, reason, endReason, steps } = move;
-    const what = reworded(`${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}, by ${by}`);
+    const who = namesRequester(move) ? "" : `, by ${by}`;
+    const what = reworded(`${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}${who}`);
     return [
       ...(at === 0 ? [] : [""]),
       `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,

@@ -1,6 +1,6 @@
 /** The response to a write: what was decided, and its log index. */
 
-import { namesEpoch } from "../../core/model/legacy-text.js";
+import { namesEpoch, reworded } from "../../core/model/legacy-text.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { type Cli, printable } from "../../text/terminal.js";
 
@@ -12,5 +12,5 @@ export function printAccepted(
 ): void {
   if (json) return cli.json({ index, epoch, message });
   const isNamed = epoch === null || namesEpoch(message, epoch);
-  cli.out(`${printable(message)} (log index ${index}${isNamed ? "" : `, epoch ${epoch}`})`);
+  cli.out(`${reworded(printable(message))} (log index ${index}${isNamed ? "" : `, epoch ${epoch}`})`);
 }

@@ -3,9 +3,11 @@ import type { GroupReport } from "../../core/model/admin.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import { agentHookMs } from "../../core/model/lease.js";
 import { isZoneRoute } from "../../core/model/route.js";
+import { isAwaitedCopy } from "../../core/model/unbuilt-standby.js";
 import { labelOf } from "../../kinds/routes/drivers.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
+import { DEFAULTS } from "../../schema/defaults.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
 
@@ -30,6 +32,9 @@ export function renderEnabling(
           : `${interrupts ? "INTERRUPTS: " : ""}It ${text}.`,
       ),
       ...(first === null ? [] : firstSteps(group, first)),
+      ...(report?.readiness?.obstacles ?? [])
+        .filter(isAwaitedCopy)
+        .map(({ site }) => `The database at ${site} is empty, so it gets a copy of the primary's.`),
       mode === "approve"
         ? "If the primary fails, a failover is proposed, and waits for your approval."
         : "If the primary fails, a standby takes over automatically.",
@@ -67,10 +72,14 @@ function firstSteps(group: GroupConfig, site: string): string[] {
       ? `Pointsman takes over ${listed(names)}, sets the TTL to ${route.ttlSeconds} s, and adds a TXT record _pointsman below it. Resolvers keep earlier answers for the former TTL.`
       : `The witnesses begin to answer for ${listed(names)}.`;
   });
+  const hasUnits = group.fence.kind === "agent" && group.fence.stopMs !== undefined;
+  // A database and units imply a time limit for the step, which says nothing about a hook.
+  const impliedMs = hasUnits ? DEFAULTS.agent.servicesStartMs : null;
   const hasPromote =
-    group.promote !== null || (agentHookMs(group, "promote") !== null && group.data === undefined);
+    group.promote !== null || (agentHookMs(group, "promote") !== impliedMs && group.data === undefined);
   return [
     ...(hasPromote ? [`The promote hook runs for ${site}.`] : []),
+    ...(hasUnits ? [`The agents run the group's units only at ${site}.`] : []),
     ...routes,
     ...(group.fence.kind === "agent" ? ["The agents block the service at every other site."] : []),
     ...(group.data === undefined ? [] : ["The agents take charge of the databases and their replication."]),

@@ -603,7 +603,7 @@ export class Agent {
       serving: gate.serving(this.#monoMs),
       released: isStopped({ services, database }) ? gate.released : NONE,
       trouble: isRefusing
-        ? `it has seen epoch ${seen}, later than the ticket's`
+        ? "it has seen a later switch than the witnesses know of"
         : (gate.trouble(this.#monoMs) ??
           // A failed promotion is the plan's to report, and must not keep the site from another attempt.
           (reply?.serve === true ? services?.trouble : null) ??

@@ -331,7 +331,7 @@ export class AgentWatch {
     // Measured up to its last report: what it has done since is unknown here.
     const shutMs = isRenewed ? heard.atMonoMs - shut.sinceMonoMs : 0;
     if (shutMs > timeoutMs + terms.renewEveryMs) {
-      const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
+      const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site is primary: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     this.#healthyMs.set(target, heard.atMonoMs);

@@ -41,6 +41,8 @@ export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
   }
   if (role === "primary" && site === evidence.state.ticket.site)
     return { opinion: "up", text: "it has been promoted" };
+  // A lost primary's last word would read as a second writable database.
+  if (role === "primary" && heard.ageMs > evidence.leaseMs) return down("its database has not rejoined yet");
   const why =
     whyNoRoom(evidence, heard.claim) ??
     whyNoStandby(evidence, site, heard.claim) ??

@@ -14,6 +14,7 @@ import { isNotUp, type SiteVerdict, type TargetVerdict } from "./observation.js"
 import { type Obstacle, PRIMARY_UNKNOWN } from "./readiness.js";
 import type { GroupState } from "./state.js";
 import { STEP_RETRIED } from "./step.js";
+import { isAwaitedCopy, isUnbuilt } from "./unbuilt-standby.js";
 
 /** A switch that runs longer than this is probably stuck. Unit: ms. */
 const SWITCH_LONG_MS = 300_000;
@@ -89,7 +90,9 @@ function addRecorded(found: Conditions, group: GroupState): void {
     found.add("noted_blocked", null);
 }
 
-function addChecks(found: Conditions, { group, sites, clients }: GroupReport): void {
+function addChecks(found: Conditions, report: GroupReport): void {
+  const { group, clients } = report;
+  const sites = report.sites.filter(({ site }) => !isUnbuilt(report, site));
   const failing = sites.flatMap(({ targets }) => targets.filter(isNotUp));
   if (failing.length > 0 || sites.some(({ verdict }) => verdict !== "up")) found.add("checks_fail", null);
   const added = failing.flatMap(({ isNew, verdict, target }) =>
@@ -109,7 +112,7 @@ function addObserved(found: Conditions, report: GroupReport, site: string): void
   const verdict = sites.find((one) => one.site === site)?.verdict;
   if (verdict === "down") return found.add("serving_down", { site });
   if (verdict !== "up") found.add("serving_unknown", { site });
-  if (readiness?.to === null) found.add("no_standby", null);
+  if (readiness?.to === null && !readiness.obstacles.some(isAwaitedCopy)) found.add("no_standby", null);
   if (standing.noteworthy) found.add("policy_note", standing);
 }
 

@@ -73,6 +73,11 @@ export function withoutPrimaryDown(sentence: string): string {
   return sentence.replace(/^site \S+ is primary and down(, and|;) /, "");
 }
 
+/** Removes the epoch by which holds, and the reasons of later plans, name a plan that went wrong. */
+export function withoutEpochs(text: string): string {
+  return text.replace(/(?<= to [\w?-]+) \(epoch \d+\)(?= (failed|stopped|was stopped)\b)/g, "");
+}
+
 /** An observed group has no primary. */
 export const asObserved = (reason: string): string => reason.replace("is primary and down", "is down");
 
@@ -86,6 +91,10 @@ export function withoutHoldReason({ holdReason }: GroupState, sentence: string):
 
 export function withoutHold(group: GroupState, sentence: string): string {
   return withoutHoldReason(group, sentence).replace(/^on hold; /, "");
+}
+
+export function namesRequester({ by, reason }: Pick<Plan, "by" | "reason">): boolean {
+  return reason.includes(`asked for by ${by}`);
 }
 
 /** A plan has no other sign of a drill or a takeover than the start of its reason. */
@@ -206,7 +215,15 @@ export function reworded(text: string): string {
       ", too many to be packet loss",
     )
     .replace(/(?<=has been up for [\w. ]{1,20}), and must be for /g, ", and counts as stable after ")
-    .replace(/\bneither up nor down for a majority/g, "not known to be up or down");
+    .replace(/\bneither up nor down for a majority/g, "not known to be up or down")
+    .replace(/(?<=, epoch \d+, by )([^"\n]+?): asked for by \1/g, "$1")
+    .replace(/(?<=, epoch \d+, by )(([^"\n]+?): (?:[^"\n\\]|\\.)*?) \(asked for by \2\)/g, "$1")
+    .replace(/; compare the ticket with what serves,/g, "; check that the primary is the site that serves,")
+    .replace(/\bhas the ticket of (?=\S+: switch over)/g, "is the primary of ")
+    .replace(
+      /\bthe ticket of (\S+) is on its way: (.*?) when a site holds it/g,
+      "$1 is changing its primary: $2 when that is done",
+    );
 }
 
 // Notices

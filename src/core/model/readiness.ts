@@ -196,7 +196,10 @@ export interface Obstacle {
   readonly witnesses: readonly WitnessId[];
   /** See `Fault`. An older witness omits it. */
   readonly isMisdirected?: boolean;
-  /** With `initial_unclear`: the site that is assumed to serve. An older witness omits it. */
+  /**
+   * With `initial_unclear`: the site that is assumed to serve. With `observing`: a standby that `enable` will build.
+   * An older witness omits it.
+   */
   readonly site?: string;
 }
 
@@ -234,7 +237,7 @@ export const READINESS_CODES = {
   cold_standby:
     "a caution: the service runs only at the primary, so no check can show that it would start at the standby",
   promise_unheard:
-    "the primary may serve on the promise of agents that are all silent, so a failover could not rule that out",
+    "the primary may serve with the consent of agents that are all silent, so a failover could not rule that out",
   agent_removed:
     "an agent was removed from the primary's site, and may still be serving; the message says whether that ends by itself",
   agent_stray:

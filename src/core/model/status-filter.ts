@@ -13,6 +13,7 @@ import { lookup } from "./group.js";
 import { isNotUp } from "./observation.js";
 import type { Obstacle } from "./readiness.js";
 import type { GroupState } from "./state.js";
+import { isAwaitedCopy } from "./unbuilt-standby.js";
 
 /** Selects no group, for a status of the witness alone. In-process only: on the wire an empty list is no filter. */
 export const NO_GROUPS: StatusFilter = { groups: [] };
@@ -90,7 +91,7 @@ function isAt({ ticket, plan, observed }: GroupState, site: string): boolean {
 function briefReport(report: GroupReport): GroupReport {
   const { group, sites, fence, standing, readiness, failsafe, clients, ownProbes } = report;
   const { plan, proposal } = group;
-  const isKept = (one: Obstacle, at: number): boolean => at === 0 || !isOrdinary(one);
+  const isKept = (one: Obstacle, at: number): boolean => at === 0 || !isOrdinary(one) || isAwaitedCopy(one);
   return {
     group: {
       ...group,

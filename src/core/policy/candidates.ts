@@ -101,7 +101,7 @@ export function whyAhead(input: PolicyInput, site: SiteId): string | null {
   const [fault] = (input.merged ?? [input]).flatMap(({ group, state: { agentFaults = [] } }) =>
     agentFaults.filter(({ agent, code }) => code === "agent_ahead" && agentsAt(group, site).includes(agent)),
   );
-  return fault === undefined ? null : `cannot take the ticket (${fault.message})`;
+  return fault === undefined ? null : `cannot become primary (${fault.message})`;
 }
 
 /** Why the service may not start at `site`, as a phrase to follow its name; null if there is no reason. */

@@ -131,7 +131,7 @@ function settle(input: PolicyInput): Wanted {
   const holder = ticket.status === "held" && !isBroken ? ticket.site : null;
   if (holder !== null && !input.state.failedSites.includes(holder)) {
     const verdict = verdictOn(input, holder);
-    const held = `${failed}, and site ${holder} still holds the ticket`;
+    const held = `${failed}, and site ${holder} is still primary`;
     if (verdict.verdict === "up") return switchTo(input, "failover", holder, `${held} and is up`);
     if (verdict.verdict === "unknown") {
       const why = `${held}; no majority agrees on whether it is up or down (${siteBecause(verdict)}), and nothing moves until one does`;

@@ -74,6 +74,6 @@ export function whyPromisesRun(input: PolicyInput, to: SiteId): string | null {
   const members = [...new Set(former.flatMap((one) => one.members ?? []))];
   const how = former.some((one) => one.members?.length === 0)
     ? "(`failsafe: always`)"
-    : `on the promise of ${names(members)}`;
+    : `with the consent of ${names(members)}`;
   return `site ${state.ticket.site} may still be serving ${how}. If this lasts, ${remedy}`;
 }

@@ -172,7 +172,7 @@ test("an epoch below one that any incarnation has seen is refused, and people ar
   bench.kinds();
   bench.say({ held: epoch(5) });
   assert.equal(bench.kinds(), "");
-  assert.match(bench.claim.trouble ?? "", /epoch 7/);
+  assert.match(bench.claim.trouble ?? "", /has seen a later switch/);
   bench.say({ held: epoch(8), over: epoch(7) });
   assert.equal(bench.claim.trouble, null);
   assert.equal(bench.claim.renew?.epoch, 8);
@@ -268,7 +268,7 @@ test("what was released once is never opened again, though the witnesses are set
   assert.equal(bench.claim.released, 5);
   bench.say({ held: epoch(5), over: epoch(4) });
   assert.equal(bench.claim.renew, null);
-  assert.match(bench.claim.trouble ?? "", /has seen epoch 6/);
+  assert.match(bench.claim.trouble ?? "", /has seen a later switch/);
 });
 
 const DONE = { kind: "done", code: "ok", message: "", retriable: false, detail: "" } as const;

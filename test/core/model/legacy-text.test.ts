@@ -20,6 +20,7 @@ import { TargetWatch } from "../../../src/core/health/target-watch.js";
 import type { GroupReport } from "../../../src/core/model/admin.js";
 import type { Command } from "../../../src/core/model/command.js";
 import type { Diverged } from "../../../src/core/model/data.js";
+import { type ClusterConfig, type GroupConfig, targetKey } from "../../../src/core/model/config.js";
 import { describeWaiting } from "../../../src/core/model/data-text.js";
 import { fitnessAt } from "../../../src/core/model/diagnose.js";
 import * as legacy from "../../../src/core/model/legacy-text.js";
@@ -296,6 +297,45 @@ test("drills and takeovers are distinguished from other moves", async (context) 
   world.run(15_000);
   await command("takeover --to b --primary-off");
   assert.deepEqual(kindOfMove(), [false, true]);
+});
+
+test("a switchover names who asked for it once, whatever the reason says", () => {
+  for (const [reason, shown] of [
+    ["", ""],
+    [LOOKALIKE, `: ${LOOKALIKE}`],
+  ] as const) {
+    const { world, process, witness, report } = simulated();
+    const by = "local at w-a (says: root)";
+    world.request(process, { kind: "switchover", group: SHOP, to: B, by, reason }, () => undefined);
+    world.run(1000);
+    const { message } = witness.state.history.findLast(({ kind }) => kind === "decision") ?? assert.fail();
+    assert.ok(legacy.reworded(message).endsWith(`, by ${by}${shown}`), legacy.reworded(message));
+    assert.equal(JSON.parse(legacy.reworded(JSON.stringify(message))), legacy.reworded(message));
+    assert.ok(legacy.namesRequester(report().group.plan ?? assert.fail()));
+  }
+});
+
+test("a hold names a failed plan without its epoch", () => {
+  const { world, fail } = simulated({ fence: true, onFailure: "wait" });
+  world.outside.runHook = () => ({ ...FAILED, message: "see (epoch 9) failed", retriable: false });
+  const reason = fail(WEB_A).group.holdReason ?? "";
+  assert.deepEqual(reason.match(/epoch \d/g), ["epoch 2", "epoch 9"]);
+  assert.deepEqual(legacy.withoutEpochs(reason).match(/epoch \d/g), ["epoch 9"]);
+});
+
+test("a configuration is refused without a word of the ticket", () => {
+  const log = withPrimary();
+  const refusalOf = (next: GroupConfig): string => {
+    const { reason } = log.push({ kind: "configure", config: config([next], { version: 2 }), hash: "2" });
+    return legacy.reworded(reason ?? "");
+  };
+  const sites = group().sites.filter(({ site }) => site !== "a");
+  assert.match(refusalOf(group({ sites })), /^site a is the primary of shop: switch over/);
+  log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: siteId("a"), to: siteId("b") }));
+  assert.match(
+    refusalOf(group({ fence: { kind: "agent", drainMs: null, promoteMs: null } })),
+    /^shop is changing its primary: `fence: agent` can begin.* when that is done$/,
+  );
 });
 
 // Writer and reader share these words, so only stored history would show a change.

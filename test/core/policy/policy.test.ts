@@ -918,7 +918,7 @@ const CASES: readonly Case[] = [
     state: { ...failed(true), failedSites: [] },
     seen: ["up", "unknown", "up"],
     expect: "primary_unknown",
-    says: /site b still holds the ticket; no majority agrees/,
+    says: /site b is still primary; no majority agrees/,
   },
   {
     name: "a resumed group stays where it serves, though the ticket was on its way from there",

@@ -224,7 +224,7 @@ export class AgentFaults {
     // No plan follows a leave, and its order has the last epoch.
     const next = state.lastEpoch + (state.leave === undefined ? 1 : 0);
     if (seen <= (isHolder ? state.ticket.epoch : next)) return null;
-    const message = `agent ${agent} has seen epoch ${seen} in a cluster that was replaced, and refuses this one's lower epochs. Make sure that the other cluster's witnesses are off, then run \`pointsman resume ${group.id}\``;
+    const message = `agent ${agent} has seen later switches in a cluster that was replaced, and refuses this one's as outdated. Make sure that the other cluster's witnesses are off, then run \`pointsman resume ${group.id}\``;
     return { agent, code, message, seen };
   }
 

@@ -74,8 +74,8 @@ export function failsafeStatusOf(
     // The holder knows best: this witness may be behind.
     const { answers } = inUse[0];
     const givers = answers.length > 0 ? answers : promises;
-    const how = givers.length === 0 ? "on its own" : `on the promise of ${names(givers)}`;
-    return status("in_use", `${ticket.site} serves ${group.id} ${how}`);
+    const how = givers.length === 0 ? "on its own" : `with the consent of ${agents(givers)}`;
+    return status("in_use", `${ticket.site} keeps serving ${group.id} ${how}`);
   }
   if (group.failsafe === "off") return status("off", "without a leader, the primary stops serving");
   const obstacle = whyNotSetUp(known);
@@ -109,7 +109,7 @@ function promiseOf(agent: string, holders: readonly AgentFailsafe[]): PromiseSta
 }
 
 function describeMembers(panel: readonly FailsafeMember[], promises: readonly PromiseStatus[]): string {
-  if (panel.length === 0) return "the primary needs no promise (`failsafe: always`)";
+  if (panel.length === 0) return "the primary keeps serving on its own (`failsafe: always`)";
   const parts = promises.map(({ agent, path }) => {
     if (path === "unknown") return `${agent} should answer (this witness cannot tell)`;
     return `${agent} answers (${path === "direct" ? "direct" : "through witnesses only"})`;
@@ -236,7 +236,7 @@ export function failsafeReadiness(
         ? []
         : line(
             "promise_unheard",
-            `if site ${site} fell silent, a failover would wait for \`--primary-off\`: it might still serve on the promise of ${shortened(unheard, NAMED_MAX)}, and nothing is heard from there`,
+            `if site ${site} fell silent, a failover would wait for \`--primary-off\`: it might still serve with the consent of ${shortened(unheard, NAMED_MAX)}, and nothing is heard from there`,
           ),
     warnings:
       status.state === "unavailable"

@@ -1,6 +1,6 @@
 /**
  * A group's readiness, from the replicated state alone, so that every witness gives the same answer. Only the warnings
- * and cautions about the failsafe, and stalled disks, also use reports that reach this witness directly.
+ * and cautions about the failsafe, stalled disks, and an observed group's empty databases also use direct reports.
  *
  * Four questions: would the primary's failure be noticed, would the policy move the group, would it still if the
  * primary's whole site went dark, and could a surviving witness then carry out the steps?
@@ -15,7 +15,7 @@ import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/data.js
 import { awaitedHolders } from "../../model/failsafe.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
-import { agentsAt, agentTarget } from "../../model/lease.js";
+import { agentsAt, agentTarget, leaseTerms } from "../../model/lease.js";
 import { describeLeave, whyDatabaseHoldsUp } from "../../model/leave.js";
 import {
   AGENT_FAULTS_VERSION,
@@ -42,6 +42,7 @@ import type { State } from "../../model/state.js";
 import { isOutOfReach, lacksMeans } from "../../model/step.js";
 import { formerVoters } from "../../model/takeover.js";
 import { TRIES_OF_ONE } from "../../model/turns.js";
+import { awaitedCopies } from "../../model/unbuilt-standby.js";
 import { attemptsOf } from "../../plan/plan.js";
 import {
   asIfEnabled,
@@ -77,7 +78,7 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     const obstacles = [{ code: "hold", message, witnesses: [] }];
     return { state: "not_ready", to: null, needsApproval: false, outage: null, obstacles, warnings: [] };
   }
-  if (group.mode === "observe") return whileObserving(state, input);
+  if (group.mode === "observe") return whileObserving(state, input, liveStatus);
   const primary = current.ticket.status === "held" ? current.ticket.site : null;
   const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);
   if (!isSettled || runningPlan(current) !== null) return unsettled(input, "no_primary");
@@ -149,13 +150,18 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
  * Lists what would prevent a failover once the group is enabled. The state is always `pending`, so it raises no alarm.
  * There are no preflight results, because those checks write test records and run rehearsals.
  */
-function whileObserving(state: State, input: PolicyInput): Readiness {
+function whileObserving(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const enabled = asIfEnabled(input);
   const { to, outage, obstacles } = readinessOf(state, enabled);
   const site = enabled.state.ticket.site ?? "";
   const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
   const unclear = whyServingUnclear(input);
   const [missing] = to === null ? [] : [input, ...(input.partners ?? [])].flatMap(missingAgents);
+  const serving = input.state.observed?.site ?? null;
+  const data = lookup(liveStatus?.data ?? {}, input.group.id);
+  const copies =
+    serving === null ? [] : awaitedCopies(data, serving, leaseTerms(input.config.timings).leaseMs);
+  const omitted = ["unchecked", "plan_running", ...(copies.length === 0 ? [] : ["no_candidate"])];
   return {
     state: "pending",
     to,
@@ -165,7 +171,8 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
       { code: "observing", message: own, witnesses: [] },
       ...(missing === undefined ? [] : [missing]),
       ...(unclear === null ? [] : [{ code: "initial_unclear", message: unclear, witnesses: [], site }]),
-      ...obstacles.filter(({ code }) => code !== "unchecked" && code !== "plan_running"),
+      ...copies,
+      ...obstacles.filter(({ code }) => !omitted.includes(code)),
     ],
     warnings: [],
   };

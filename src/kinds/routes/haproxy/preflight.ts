@@ -81,7 +81,7 @@ async function findViewFaults(
     const { code } = problem;
     const text =
       code === "stale_epoch"
-        ? `backend ${route.backend} was switched in a newer epoch ("${view.mark}") than the group's (${context.epoch}): if no other cluster moves it, restart HAProxy`
+        ? `backend ${route.backend} has the mark of a later switch ("${view.mark}") than the group's last: if no other cluster moves it, restart HAProxy`
         : problem.message;
     return [
       { step: "route", site: null, stops: "any_witness", code, message: `HAProxy at ${socket}: ${text}` },

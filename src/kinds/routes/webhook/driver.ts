@@ -60,7 +60,7 @@ async function callWebhook(
       { timeoutMs, signal: context.signal },
     );
     const { retryAfterMs = 0, via = "" } = answer;
-    const outcome = statusOutcome(product + via, answer, facts.epoch);
+    const outcome = statusOutcome(product + via, answer);
     if (outcome.retriable && retryAfterMs > 0) {
       const message = `${outcome.message} and asked to wait ${Math.ceil(retryAfterMs / 1000)} s`;
       const error = new ProviderError(outcome.code, message, {
@@ -78,7 +78,7 @@ async function callWebhook(
   }
 }
 
-function statusOutcome(product: string, { status, text }: HttpAnswer, epoch: number): StepOutcome {
+function statusOutcome(product: string, { status, text }: HttpAnswer): StepOutcome {
   const code = `webhook_${status}`;
   const detail = oneLine(text, 1000);
   const message = `${product} answered ${status}`;
@@ -86,7 +86,7 @@ function statusOutcome(product: string, { status, text }: HttpAnswer, epoch: num
   if (status === 409)
     return failed(
       "stale_epoch",
-      `${message}: it knows of a newer switch than this one (epoch ${epoch}), so nothing was changed`,
+      `${message}: it knows of a newer switch than this one, so nothing was changed`,
       false,
       detail,
     );

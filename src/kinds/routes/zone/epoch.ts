@@ -56,7 +56,7 @@ export function readEpochMark(text: string): EpochMark | null {
 /** The outcome of a switch that comes too late: `what` was switched in a newer epoch already. */
 export function staleSwitch(what: string, found: EpochMark, ordered: EpochMark): StepOutcome {
   const message =
-    `${what} was already switched to site ${oneLine(found.site)} in epoch ${found.epoch}, which is newer than this switch ` +
-    `(epoch ${ordered.epoch}): nothing was changed, and nothing needs to be done`;
+    `${what} was already switched to site ${oneLine(found.site)} by a later switch (number ${found.epoch}) than this one ` +
+    `(${ordered.epoch}): nothing was changed, and nothing needs to be done`;
   return failed("stale_epoch", message, false);
 }

@@ -83,7 +83,7 @@ function findOwnedFaults(
     const record = `${epochRecordName(verdict.name)} TXT`;
     return stop(
       "stale_epoch",
-      `${record} has epoch ${verdict.found.epoch}, but the group is at epoch ${epoch}, so a switch would be refused ` +
+      `${record} is from a later switch (number ${verdict.found.epoch}) than the group's last (${epoch}), so a switch would be refused ` +
         "as outdated: if no other cluster moves this name, delete that record",
     );
   }

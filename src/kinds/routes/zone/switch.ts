@@ -235,7 +235,7 @@ function evaluateName(
     return {
       kind: "foreign",
       message:
-        `${owned.name} belongs to group "${found.group}" (epoch ${found.epoch}, site ${found.site}), not to ` +
+        `${owned.name} belongs to group "${found.group}" (site ${found.site}), not to ` +
         `"${mark.group}", ${effect}: two groups cannot move one name. If the group was renamed, ` +
         `delete ${epochName} TXT${repeat("")}`,
     };
@@ -245,7 +245,7 @@ function evaluateName(
     return {
       kind: "foreign",
       message:
-        `epoch ${mark.epoch} of group "${mark.group}" points ${owned.name} to site ${found.site}, but this switch is to ` +
+        `switch number ${mark.epoch} of group "${mark.group}" points ${owned.name} to site ${found.site}, but this switch is to ` +
         `${mark.site}, ${effect}: do two clusters use this group name, or were the data directories deleted?`,
     };
   }
@@ -256,8 +256,8 @@ function evaluateName(
     return { kind: "update" };
   const expected =
     mine.length === 0
-      ? `the values of site ${found.site} (epoch ${found.epoch}), which is no longer in the group`
-      : `${mine.map((one) => showSets(one.sets.get(owned.name))).join(", or ")} (site ${found.site}, epoch ${found.epoch})`;
+      ? `the values of site ${found.site}, which is no longer in the group`
+      : `${mine.map((one) => showSets(one.sets.get(owned.name))).join(", or ")} (site ${found.site})`;
   return {
     kind: "foreign",
     isMisdirected: true,
