@@ -30,8 +30,10 @@ test("an operator restores the service, and two hosts never serve at once", {
   }
 
   const shell = (host: HostName, script: string) => network.lab.run(HOST[host], "sh", ["-c", script]);
-  const untilOutage = () =>
-    until("the client gets no answer", () => clockMs() - (scene.answers.at(-1)?.atMs ?? 0) > 1000);
+  const untilOutage = async () => {
+    await until("the client gets no answer", () => clockMs() - (scene.answers.at(-1)?.atMs ?? 0) > 1000);
+    await scene.expectTrueStatus("refused");
+  };
   const untilVerdict = (host: HostName, expected: "up" | "down") =>
     until(`site ${host} is ${expected}`, async () => {
       const { groups } = await cluster.status("w-c");

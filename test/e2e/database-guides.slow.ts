@@ -11,7 +11,7 @@ import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
 import { PRODUCTS } from "./harness/data/mysql-instance.js";
-import { type Deployment, withDeployment } from "./harness/tickets/deployment.js";
+import { type Deployment, PLACES, withDeployment } from "./harness/tickets/deployment.js";
 import { HOSTS, type HostName, VIP } from "./harness/tickets/network.js";
 import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 import { type Systemd, skipWithoutSystemd } from "./harness/tickets/systemd.js";
@@ -147,6 +147,12 @@ async function settled(product: Product, on: Deployment, primary: HostName, row:
     "the group is ready",
     ({ readiness }) => readiness?.state === "ready" && readiness.warnings.length === 0,
   );
+  const isServed = (): Promise<boolean> =>
+    on
+      .systemd(primary)
+      .run(write)
+      .then(() => true);
+  await on.expectTrueStatus("served", PLACES, { isServed });
 }
 
 for (const [name, product] of Object.entries({ Redis: REDIS, MariaDB: MARIADB, MySQL: MYSQL })) {

@@ -11,6 +11,7 @@ import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { skipWithout } from "../support/programs.js";
+import { expectTrueStatus } from "../support/true-status.js";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
 import { COMMAND, withCluster } from "./harness/cluster.js";
@@ -156,6 +157,13 @@ http { access_log off; server { listen 80; location / { add_header X-Host ${host
         `${host} answers`,
         () => answers.length >= from + 10 && answers.slice(-10).every((one) => one === host),
       );
+      const isServed = (): Promise<boolean> => {
+        const known = answers.length;
+        return until("the client gets another answer", () => answers.length > known);
+      };
+      // Witness w-b is cut off in one act.
+      const witnesses = { "w-a": () => cluster.status("w-a"), "w-c": () => cluster.status("w-c") };
+      await expectTrueStatus("served", { groups: [GROUP], witnesses, isServed });
     };
     const hasAddress = (host: Host): boolean => ip(HOSTS[host], "addr show dev lan0").includes(VIP);
 

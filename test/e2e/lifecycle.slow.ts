@@ -22,7 +22,7 @@ import {
   withCluster,
 } from "./harness/lifecycle-acts.js";
 import { type Deployment, PLACE, PLACES } from "./harness/tickets/deployment.js";
-import { HOSTS, TicketsNetwork, VIP } from "./harness/tickets/network.js";
+import { HOSTS, type HostName, TicketsNetwork, VIP } from "./harness/tickets/network.js";
 import { GROUP } from "./harness/tickets/scene.js";
 import { clockMs, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
 import type { Answer } from "./harness/tickets/witnessed.js";
@@ -216,10 +216,10 @@ test("a standby that is restored to when it was only observed does not stay open
         chain in { type filter hook input priority 0; tcp dport ${AGENT_PORT} drop; }
         chain out { type filter hook output priority 0; tcp dport { ${ports.join()} } drop; }
       }`);
-    const isOpen = (): Promise<boolean> =>
+    const isOpen = (host: HostName = "b"): Promise<boolean> =>
       on
         .host("c")
-        .run(["timeout", "5", "bash", "-c", `read -r _ < /dev/tcp/${TicketsNetwork.address("b")}/${PORT}`])
+        .run(["timeout", "5", "bash", "-c", `read -r _ < /dev/tcp/${TicketsNetwork.address(host)}/${PORT}`])
         .then(
           () => true,
           () => false,
@@ -253,7 +253,7 @@ test("a standby that is restored to when it was only observed does not stay open
     await act(t, "the group is enabled", async () => {
       await typeAt(on, "a", "config adopt");
       await typeAt(on, "a", `enable ${GROUP} --yes`);
-      assert.equal((await settled(on)).group.ticket.site, "a");
+      assert.equal((await settled(on, PLACES, () => isOpen("a"))).group.ticket.site, "a");
       await shuts();
     });
     await act(t, "it reaches only the primary's agent", async () => {

@@ -6,7 +6,7 @@ import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
-import { type Deployment, PLACE, withDeployment } from "./harness/tickets/deployment.js";
+import { type Deployment, PLACE, PLACES, withDeployment } from "./harness/tickets/deployment.js";
 import { HOSTS, type HostName } from "./harness/tickets/network.js";
 import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 import { skipWithoutSystemd } from "./harness/tickets/systemd.js";
@@ -80,6 +80,9 @@ test("Debian's Patroni fails over and rejoins under systemd", { skip, timeout: 6
             (await sql(on, site, "SELECT count(*) FROM orders")) === `${rows}`;
           await until(`${site} has every row, under Patroni`, isWhole, { everyMs: 500 });
         }
+        const isServed = (): Promise<boolean> =>
+          sql(on, primary, "DELETE FROM orders WHERE false").then(() => true);
+        await on.expectTrueStatus("served", PLACES, { isServed });
       };
       await act(t, "both clusters are adopted, and no setting is missing", async () => {
         await settled("a");

@@ -82,6 +82,13 @@ class Operator {
       ({ readiness, group }) =>
         readiness?.state === "ready" && readiness.warnings.length === 0 && group.ticket.site === primary,
     );
+    const write = `timeout 5 psql -h ${VIP} -U shop postgres -c 'update orders set id = id'`;
+    const isServed = (): Promise<boolean> =>
+      this.on
+        .systemd(primary)
+        .run(write)
+        .then(() => true);
+    await this.on.expectTrueStatus("served", PLACES, { isServed });
   }
 
   /** The server must outlast `event`, and the deadline of that moment. */

@@ -45,6 +45,7 @@ test("with two locations, only an operator takes the service from a silent prima
     const expectUnmoved = async (): Promise<void> => {
       assert.equal((await atRest()).group.lastEpoch, ticket.epoch);
       await on.served("a");
+      await on.expectTrueStatus("served");
       assert.deepEqual(on.shuts("a"), []);
       assert.deepEqual(on.kernels.b, [], "the standby let traffic in");
     };
@@ -54,6 +55,7 @@ test("with two locations, only an operator takes the service from a silent prima
       lab.isolate(PLACE.a);
       await Promise.all(lost.map((unit) => unit.powerOff()));
       await servesOn();
+      await on.expectTrueStatus("served", ["a"]);
       lab.heal();
       await Promise.all(lost.map((unit) => unit.start()));
       await on.heard("b");

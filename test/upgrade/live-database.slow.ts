@@ -74,6 +74,7 @@ function upgradeFrom(release: Released, t: TestContext): Promise<void> {
 
     const install = async (host: Machine, deb: Buffer): Promise<void> => {
       host.write("/tmp/pointsman.deb", deb);
+      host.hasRelease = deb === released;
       assert.doesNotMatch(await host.run("dpkg --install /tmp/pointsman.deb 2>&1"), /^pointsman: /m);
       // A leader of an older release tells only its own machine how far the logs are.
       const logs = async (at: Machine): Promise<void> =>

@@ -53,6 +53,11 @@ export function installThis(): Installed {
   return current;
 }
 
+/** Whether `root` is this checkout or its package, and not a release or a checkout that a benchmark compares. */
+export function isThisBuild(root: string): boolean {
+  return root === THIS || root === current?.root;
+}
+
 function npm(cwd: string, words: readonly string[]): string {
   return execFileSync("npm", words, { cwd, encoding: "utf8", stdio: "pipe" });
 }

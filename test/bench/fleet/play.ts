@@ -8,6 +8,7 @@ import { clockMs } from "../../e2e/harness/tickets/watched.js";
 import { overlapMs } from "../../e2e/harness/tickets/witnessed.js";
 import { until } from "../../support/until.js";
 import { percentile } from "../load.js";
+import { nameOf } from "./groups.js";
 import { type Answers, costOf, startClient } from "./scene.js";
 
 /** How often each group is asked: through the router, and at each host by itself. Unit: ms. */
@@ -87,9 +88,15 @@ export async function playFleet(
 ): Promise<void> {
   const startMs = clockMs();
   const answers = startClient(on, groups, "0.0.0.0", EVERY_MS.client);
+  const expectTrueStatus = (primary: HostName): Promise<void> =>
+    on.expectTrueStatus("served", PLACES, {
+      groups: answers.map((_, group) => nameOf(group)),
+      isServed: () => served(answers, primary, timeoutMs).then(() => true),
+    });
   await served(answers, "a", timeoutMs);
   const before = await settled(on, timeoutMs);
   record("start", { seconds: seconds(clockMs() - startMs) }, { lapses: on.shuts("a").length });
+  await expectTrueStatus("a");
 
   const idleMs = clockMs();
   const earlier = on.shuts("a").length;
@@ -125,6 +132,7 @@ export async function playFleet(
   await sleep(AFTERMATH_MS);
   const after = await settled(on, timeoutMs);
   await Promise.all([served(answers, "b", timeoutMs), served(atB, "b", timeoutMs)]);
+  await expectTrueStatus("b");
   const plans = after.map(({ group }, at) => group.lastEpoch - (before[at]?.group.lastEpoch ?? 0));
   record(
     "end",

@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { expectTrueStatus } from "../../support/true-status.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 import { act } from "../harness/act.js";
@@ -29,6 +30,11 @@ function up() {
     /** The sites that have answered the client, in turn. Two at once would alternate. */
     turns: () =>
       [...terminal.output.matchAll(/site (\w) answers(?! again)/g)].map(([, site]) => site).join(""),
+    /** The client reports every change within a second. */
+    async isServed() {
+      assert.equal(child.exitCode, null, "the demo has ended");
+      return terminal.output.match(/(?<=site \w )(answers|has stopped answering)/g)?.at(-1) === "answers";
+    },
     /** Waits for as many turns, and fails if they are others. */
     async shows(turns: string, timeoutMs = SLOWLY.timeoutMs) {
       const isOver = () => terminal.turns().length >= turns.length || child.exitCode !== null;
@@ -43,14 +49,22 @@ function up() {
   return terminal;
 }
 
-async function group() {
-  return JSON.parse(await sh("docker compose exec -T witness-c pointsman status --json")).groups[0];
+async function status(witness: string) {
+  return JSON.parse(await sh(`docker compose exec -T ${witness} pointsman status --json`));
 }
 
-async function untilReady(to: string): Promise<void> {
+async function group() {
+  return (await status("witness-c")).groups[0];
+}
+
+async function untilReady({ isServed }: ReturnType<typeof up>, to: string): Promise<void> {
   const isReady = ({ readiness }: Awaited<ReturnType<typeof group>>) =>
     readiness.state === "ready" && readiness.to === to;
   await until(`site ${to} is ready to take over`, async () => isReady(await group()), SLOWLY);
+  const witnesses = Object.fromEntries(
+    ["witness-a", "witness-b", "witness-c"].map((name) => [name, () => status(name)]),
+  );
+  await expectTrueStatus("served", { groups: ["shop"], witnesses, isServed }, SLOWLY);
 }
 
 const healthCheck = (service: string): Promise<string> =>
@@ -81,7 +95,7 @@ test("the demo in containers", {
   await act(t, "one command builds it, and only site a answers", async () => {
     await terminal.shows("a", 900_000);
     assert.doesNotMatch(terminal.output, /obsolete/);
-    await untilReady("b");
+    await untilReady(terminal, "b");
     assert.equal((await group()).fence, "agent");
   });
   await act(t, "the dashboard opens at the printed address, without a login", async () => {
@@ -94,7 +108,7 @@ test("the demo in containers", {
     await terminal.shows("ab");
     await pageShows("b");
     await sh(README.with("start web-a"));
-    await untilReady("a");
+    await untilReady(terminal, "a");
     await terminal.shows("ab");
   });
   await act(t, "a site that is cut off stops before the other starts", async () => {
@@ -104,7 +118,7 @@ test("the demo in containers", {
     assert.match(terminal.output.slice(before), /site b has stopped answering.*site a answers/s);
     await sh("docker compose exec -T web-b curl --fail http://127.0.0.1:8080/");
     await sh(README.with("route del"));
-    await untilReady("b");
+    await untilReady(terminal, "b");
     await terminal.shows("aba");
   });
   await act(t, "the commands for looking around work", async () => {
@@ -138,7 +152,7 @@ test("the demo in containers", {
         "docker inspect --format '{{.State.Health.Status}}' $(docker compose ps -q witness-c agent-b)";
       const isHealthy = async () => (await sh(inspect)) === "healthy\nhealthy\n";
       await until("the engine calls them healthy", isHealthy, SLOWLY);
-      await untilReady("a");
+      await untilReady(terminal, "a");
       await terminal.shows("abab");
     },
   );
@@ -149,13 +163,13 @@ test("the demo in containers", {
     await sh("docker compose down");
     terminal = up();
     await terminal.shows("b");
-    await untilReady("a");
+    await untilReady(terminal, "a");
     assert.equal((await group()).group.ticket.epoch, epoch);
     await terminal.shows("b");
   });
   await act(t, "a restart of a site, or of everything, starts no service before its fence", async () => {
     await sh("docker compose restart site-a");
-    await untilReady("a");
+    await untilReady(terminal, "a");
     await terminal.shows("b");
     await sh("docker compose exec -T witness-c pointsman hold shop --reason restart");
     await terminal.interrupt();

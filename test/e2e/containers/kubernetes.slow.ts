@@ -4,6 +4,7 @@ import { appendFileSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFile
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchDirectory } from "../../support/directories.js";
+import { expectTrueStatus } from "../../support/true-status.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 import { act } from "../harness/act.js";
@@ -83,6 +84,11 @@ test("the example for Kubernetes", { skip: NODE === undefined && "run `.ci/long 
     const address = await sh("dig +short @10.3.0.53 www.gtm.example.com");
     assert.equal(address.trim(), site === "a" ? "10.1.0.10" : "10.2.0.10");
     await serves(site);
+    const witnesses = Object.fromEntries(
+      SITES.map((one) => [`w-${one}`, async () => JSON.parse(await pointsman(one, "status --json"))]),
+    );
+    const isServed = (): Promise<boolean> => serves(site).then(() => true);
+    await expectTrueStatus("served", { groups: ["shop"], witnesses, isServed }, SLOWLY);
   };
   const moveTo = async (site: string): Promise<void> => {
     await pointsman("c", `switchover shop --to ${site} --wait`);

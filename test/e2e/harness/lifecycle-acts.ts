@@ -73,9 +73,13 @@ export async function obstacle(on: Deployment, code: string, among = PLACES): Pr
   return find(report)?.message ?? "";
 }
 
-/** Unlike `ready`, it accepts a group that is not ready for a failover. */
-export function settled(on: Deployment, among = PLACES): Promise<GroupReport> {
-  return on.report(
+/** Unlike `ready`, it accepts a group that is not ready for a failover. `isServed`: the test's own client. */
+export async function settled(
+  on: Deployment,
+  among = PLACES,
+  isServed = () => on.isServed(),
+): Promise<GroupReport> {
+  const report = await on.report(
     "both sites are up, and the failsafe is available",
     ({ failsafe, sites, group }) =>
       failsafe?.state === "available" &&
@@ -83,6 +87,8 @@ export function settled(on: Deployment, among = PLACES): Promise<GroupReport> {
       sites.every(({ verdict }) => verdict === "up"),
     among,
   );
+  await on.expectTrueStatus("served", among, { isServed });
+  return report;
 }
 
 export function editAgentFile(host: Host, changes: object): void {

@@ -40,6 +40,7 @@ export async function loseMajority(on: Deployment): Promise<void> {
   on.network.bridge("a", false);
   await Promise.all(lostUnits(on).map((unit) => unit.powerOff()));
   await until("w-b has no leader", async () => (await on.status("b")).raft.leader === null);
+  await on.expectTrueStatus("refused", ["b"]);
 }
 
 export async function takeOver(t: TestContext, on: Deployment): Promise<void> {
@@ -50,6 +51,7 @@ export async function takeOver(t: TestContext, on: Deployment): Promise<void> {
   assert.doesNotMatch(output, /pointsman switchover/);
   const { atMs } = await on.served("b", fromMs);
   t.diagnostic(`from the command to the client's first answer: ${seconds(atMs - fromMs)}`);
+  await on.expectTrueStatus("served", ["b"]);
 }
 
 /** The risk that the manual names: the old majority runs again, unaware of the takeover. */

@@ -228,7 +228,14 @@ export class DataScene {
   }
 
   /** Waits until new rows reach all sites and the group could fail over. Returns the primary. */
-  settle(): Promise<HostName> {
+  async settle(): Promise<HostName> {
+    const primary = await this.#untilReady();
+    const isServed = (): Promise<boolean> => this.writers.served(primary).then(() => true);
+    await this.on.expectTrueStatus("served", PLACES, { isServed });
+    return primary;
+  }
+
+  #untilReady(): Promise<HostName> {
     // Until the agents have renewed, "ready" may be from before the fault.
     const fromMs = clockMs() + LEASE_DEFAULTS.wan.renewEveryMs;
     this.writers.run();

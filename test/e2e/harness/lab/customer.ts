@@ -1,6 +1,7 @@
 /** What a customer of the lab has seen: the log of one `visitor.ts`. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
+import { type Comparison, expectTrueStatus, type Outcome } from "../../../support/true-status.js";
 import { until } from "../../../support/until.js";
 import type { Visit } from "./visitor.js";
 
@@ -10,11 +11,16 @@ export function linesOf(path: string): string[] {
 
 export class Customer {
   readonly #log: string;
+  readonly #group: string;
+  readonly #witnesses: () => Promise<Comparison["witnesses"]>;
   /** The visits before this one have been checked or excused. */
   #judged = 0;
 
-  constructor(log: string) {
+  /** `group`: that of its service, once Pointsman knows of it. `witnesses`: those that must agree with it now. */
+  constructor(log: string, group: string, witnesses: () => Promise<Comparison["witnesses"]>) {
     this.#log = log;
+    this.#group = group;
+    this.#witnesses = witnesses;
   }
 
   visits(): readonly Visit[] {
@@ -36,7 +42,21 @@ export class Customer {
     };
     const visits = await until(`${site} serves the customer of ${this.#log}`, look, { everyMs: 500 });
     this.#judged += visits.length;
+    await this.expectTrueStatus("served");
     return visits;
+  }
+
+  async expectTrueStatus(outcome: Outcome): Promise<void> {
+    const isServed = async (): Promise<boolean> => {
+      const known = linesOf(this.#log).length;
+      const next = await until("the customer asks again", () => linesOf(this.#log)[known]);
+      return (JSON.parse(next) as Visit).site !== undefined;
+    };
+    await expectTrueStatus(
+      outcome,
+      { groups: [this.#group], witnesses: await this.#witnesses(), isServed, mayLackGroups: true },
+      { everyMs: 1000 },
+    );
   }
 
   /** Since the last call of this or of `servedBy`, that site must have answered every request. */

@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startNameServer, testKey } from "../../../support/name-servers.js";
 import { NetLab } from "../../../support/netns.js";
+import type { Comparison } from "../../../support/true-status.js";
 import { until } from "../../../support/until.js";
 import { Host } from "../tickets/host.js";
 import { skipWithoutSystemd } from "../tickets/systemd.js";
@@ -79,7 +80,7 @@ export class Lab {
   /** The key's secret, in base64. */
   readonly secret = /secret "(.*)"/.exec(this.#key)?.[1] ?? "";
   /** Of the shop. */
-  readonly customer = new Customer(join(this.directory, "client.log"));
+  readonly customer = new Customer(join(this.directory, "client.log"), "shop", () => this.#witnesses());
   #customers = 0;
   #everyMs = 0;
   #deb: Buffer | undefined;
@@ -124,6 +125,7 @@ export class Lab {
     this.machines.set(name, machine);
     await machine.switchOn(addresses);
     machine.write("/tmp/pointsman.deb", this.#deb ?? packagedDeb());
+    machine.hasRelease = this.#deb !== undefined;
     await machine.run("dpkg --install /tmp/pointsman.deb; rm /tmp/pointsman.deb; ! command -v node");
     machine.write(KEY_FILE, this.#key, 0o600);
     machine.write(TRUSTED, readFileSync(join(this.directory, "mail-ca.crt")));
@@ -155,7 +157,7 @@ export class Lab {
     return this.customer.undisturbed(site);
   }
 
-  /** Starts the customer of another service, which logs to NAME.log. `url`: as in visitor.ts. */
+  /** Starts the customer of another group, which logs to NAME.log. `url`: as in visitor.ts. */
   addCustomer(name: string, url: string): Customer {
     const number = ROUTER + NAMES.length + ++this.#customers;
     const [own, router] = [`10.9.${number}.1`, `10.9.${number}.254`];
@@ -165,7 +167,18 @@ export class Lab {
     ip(number, `addr add ${own}/24 dev eth0\nlink set eth0 up\nroute add default via ${router}\n`);
     const log = join(this.directory, `${name}.log`);
     this.#spawn(number, "visitor", [log, url, String(this.#everyMs)]);
-    return new Customer(log);
+    return new Customer(log, name, () => this.#witnesses());
+  }
+
+  /** Those of this build that have been started, and are not cut off. */
+  async #witnesses(): Promise<Comparison["witnesses"]> {
+    const witnesses: Record<string, Comparison["witnesses"][string]> = {};
+    for (const machine of this.machines.values()) {
+      if (machine.hasRelease || !(await machine.hasReachableWitness())) continue;
+      witnesses[`the witness on ${machine.name}`] = async () =>
+        JSON.parse(await machine.run("pointsman status --json 2>/dev/null"));
+    }
+    return witnesses;
   }
 
   #spawn(number: number, program: string, words: readonly string[]): void {

@@ -25,6 +25,9 @@ printf '[Unit]\\nWants=systemd-journald.service dbus.service log.service\\n' >> 
 
 export class Machine extends Systemd {
   readonly name: MachineName;
+  /** True: the installed package is a release, not this build. */
+  hasRelease = false;
+  #isConnected = false;
   readonly #net: NetLab;
   readonly #number: number;
   readonly #directory: string;
@@ -51,12 +54,14 @@ export class Machine extends Systemd {
     }
     this.#net.run(number, "nft", ["flush", "ruleset"]);
     await this.boot();
+    this.#isConnected = true;
     const enter = `exec env -i PATH=${PATH} HOME=/root TERM="$TERM" nsenter ${this.entering.join(" ")} bash "$@"`;
     writeFileSync(join(this.#directory, "shell"), `#!/bin/sh\n${enter}\n`, { mode: 0o755 });
   }
 
   /** A power cut: the machine answers nothing, not even with a reset. */
   switchOff(): void {
+    this.#isConnected = false;
     this.#ip(ROUTER, `link del group ${this.#number}`);
     this.powerOff();
     writeFileSync(join(this.#directory, "shell"), `#!/bin/sh\necho '${this.name} is off' >&2\nexit 1\n`);
@@ -70,7 +75,13 @@ export class Machine extends Systemd {
 
   /** Pulls its cables, or puts them back. */
   plug(isIn: boolean): void {
+    this.#isConnected = isIn;
     this.#ip(ROUTER, `link set group ${this.#number} ${isIn ? "up" : "down"}`);
+  }
+
+  /** A witness that has crashed counts too, so that it is missed. */
+  async hasReachableWitness(): Promise<boolean> {
+    return this.#isConnected && (await this.run("systemctl list-units --no-legend 'pointsman@*'")) !== "";
   }
 
   /** Starts a command line; when that ends, it goes into the lab's terminal.log. */

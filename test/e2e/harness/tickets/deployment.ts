@@ -27,8 +27,9 @@ import type {
 } from "../../../../src/core/model/admin.js";
 import { readIdentityFile } from "../../../../src/io/tls/credentials.js";
 import { temporaryDirectory } from "../../../support/directories.js";
+import { type Comparison, expectTrueStatus, type Outcome } from "../../../support/true-status.js";
 import { until } from "../../../support/until.js";
-import { commandIn } from "../../../upgrade/packages.js";
+import { commandIn, isThisBuild } from "../../../upgrade/packages.js";
 import { command, type Ended } from "../command.js";
 import { tellsOfShutting } from "./gate-log.js";
 import { Host } from "./host.js";
@@ -212,7 +213,25 @@ export class Deployment extends Watched {
   async ready(): Promise<GroupReport> {
     const report = await this.report("the group is ready", ({ readiness }) => readiness?.state === "ready");
     await this.served(report.group.ticket.site as string as HostName);
+    await this.expectTrueStatus("served");
     return report;
+  }
+
+  /** Compares these witnesses with the client. `own`: for a `service` that replaces the web service. */
+  expectTrueStatus(
+    outcome: Outcome,
+    among = PLACES,
+    own: Partial<Pick<Comparison, "groups" | "isServed">> = {},
+  ): Promise<void> {
+    const witnesses = among
+      .filter((place) => isThisBuild(this.witness(place).startedFrom))
+      .map((place) => [`w-${place}`, () => this.status(place)]);
+    return expectTrueStatus(outcome, {
+      groups: [GROUP],
+      witnesses: Object.fromEntries(witnesses),
+      isServed: () => this.isServed(),
+      ...own,
+    });
   }
 
   /** Waits until the leader has heard the agent after this call. */

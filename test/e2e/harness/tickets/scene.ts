@@ -10,7 +10,9 @@ import { parse, stringify } from "yaml";
 import { witnessId } from "../../../../src/core/base/ids.js";
 import type { AuditRecord } from "../../../../src/core/model/state.js";
 import { type NetLab, skipWithoutNetns } from "../../../support/netns.js";
+import { expectTrueStatus, type Outcome } from "../../../support/true-status.js";
 import { until } from "../../../support/until.js";
+import { isThisBuild } from "../../../upgrade/packages.js";
 import { Cluster, COMMAND } from "../cluster.js";
 import type { Section } from "../document.js";
 import { builtIn, type Machine, siteMachine } from "../machine.js";
@@ -32,6 +34,12 @@ export function skipTickets(): string | false {
 
 function hostMachine(lab: NetLab, site: number, root: SceneOptions["root"] = () => null): Machine {
   return builtIn(siteMachine(lab, site), root);
+}
+
+/** The checkout or package that a process of ours was started from. */
+function rootOf(pid: number): string {
+  const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
+  return /([^\0]*)\/dist\/src\//.exec(words)?.[1] ?? assert.fail(words);
 }
 
 export interface SceneOptions {
@@ -218,7 +226,21 @@ export class TicketsScene extends Watched {
       { everyMs: 250 },
     );
     await this.served(at);
+    await this.expectTrueStatus("served");
     return at;
+  }
+
+  /** Compares the running witnesses with the client. */
+  expectTrueStatus(outcome: Outcome): Promise<void> {
+    const { cluster } = this;
+    const witnesses = cluster.witnesses
+      .filter(({ id }) => cluster.isRunning(id) && isThisBuild(rootOf(cluster.pid(id))))
+      .map(({ id }) => [id, () => cluster.status(id)]);
+    return expectTrueStatus(outcome, {
+      groups: [GROUP],
+      witnesses: Object.fromEntries(witnesses),
+      isServed: () => this.isServed(),
+    });
   }
 
   /** Gives the lead to that witness. */

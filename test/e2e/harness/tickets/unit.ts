@@ -19,6 +19,8 @@ const NOT_FOLLOWED =
 export class Unit {
   /** What its processes printed. */
   readonly log: string;
+  /** What was installed at its last start. */
+  startedFrom = "";
   readonly #host: Host;
   readonly #name: string;
   readonly #file: () => string;
@@ -47,6 +49,7 @@ export class Unit {
     const child = this.#run(this.#setting("ExecStart") ?? "");
     await once(child, "spawn");
     this.#mainPid = child.pid ?? null;
+    this.startedFrom = this.#host.root;
   }
 
   /** `systemctl stop`. */

@@ -58,6 +58,16 @@ export class Watched {
     );
   }
 
+  /** Whether the client's next attempts are answered. */
+  async isServed(): Promise<boolean> {
+    const fromMs = clockMs();
+    const isAnswered = (): boolean => (this.answers.at(-1)?.sinceMs ?? 0) >= fromMs;
+    // A client of both hosts' own addresses is always turned away at the standby.
+    const isTurnedAway = (): boolean => (this.#missedMs.at(-1) ?? 0) > fromMs + 500;
+    await until("the client makes an attempt", () => isAnswered() || isTurnedAway(), { everyMs: 10 });
+    return isAnswered();
+  }
+
   /** The client's longest time without an answer in that span. Unit: ms. */
   outageMs(span: Span): number {
     return Math.round(longestOutageMs(this.answers, span));
