@@ -30,6 +30,17 @@ function mailed(lab: Lab, subject: RegExp): Promise<boolean> {
   });
 }
 
+/** Gives the witness a `metrics` address, and returns a function that scrapes it. */
+async function exportMetrics(machine: Machine): Promise<() => Promise<string>> {
+  const [witness, address] = [`w-${machine.name}`, `${MACHINES[machine.name][0]}:7402`];
+  const config = parseDocument(await machine.run("pointsman config show"));
+  config.setIn(["witnesses", witness, "metrics"], address);
+  config.setIn(["tls", "metrics"], "open");
+  machine.write("/tmp/metrics.yaml", String(config));
+  await machine.run(`pointsman config apply /tmp/metrics.yaml --yes; systemctl restart pointsman@${witness}`);
+  return () => machine.run(`curl -fsSm 20 http://${address}/metrics`);
+}
+
 /** Three witnesses vote, and nothing draws a warning. */
 async function isSound(machine: Machine): Promise<void> {
   await machine.shows("status --check", /^POINTSMAN OK/);
@@ -76,7 +87,7 @@ test("the page needs few commands, and none that edits a file", () => {
 
 test("the page protects a live name without disturbing a customer", OPTIONS, (t) =>
   Lab.with({ service: NAME, machines: ["a", "b", "c"] }, async (lab) => {
-    const a = lab.machine("a");
+    const [a, b] = [lab.machine("a"), lab.machine("b")];
     const notPrinted: string[] = [];
     const follow = async (commands: readonly Command[]): Promise<void> => {
       notPrinted.push(...(await play(lab, commands)));
@@ -132,13 +143,42 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
       await isSound(a);
       await lab.undisturbed("a");
     });
+    const scrapeB = await exportMetrics(b);
+    await a.shows("status", /^ +ready: /m);
     await act(t, "site a is lost, and the new witness's vote fails it over", async () => {
       for (const name of ["a", "web-a"]) lab.machine(name).switchOff();
       await lab.servedBy("b");
       await mailed(lab, /FAILED OVER from a to b.*FAILED OVER from a to b/s);
     });
-    await act(t, "site a boots, and is a standby", async () => {
-      for (const name of ["a", "web-a"]) await lab.machine(name).switchOn();
+    // The witnesses' own check still passes, because a shut gate lets them in.
+    await act(
+      t,
+      "the tie-breaker is lost too, and the page names the command that ends the outage",
+      async () => {
+        const known = lab.mails().length;
+        lab.machine("d").switchOff();
+        const page = await until("a mail reports the outage", () =>
+          lab
+            .mails()
+            .slice(known)
+            .find(({ headers }) => /shop is NOT SERVED/.test(headers["subject"] ?? "")),
+        );
+        await lab.customer.expectTrueStatus("refused");
+        const status = await b.type("pointsman status").succeeds();
+        assert.match(status, /^.*NOT SERVED/);
+        assert.doesNotMatch(status, /clients:? served/);
+        const check = b.type("pointsman status --check");
+        assert.equal(await check.ended, 2);
+        assert.match(check.output, /^POINTSMAN CRITICAL.*shop is NOT SERVED/);
+        assert.match(await scrapeB(), /^pointsman_group_clients\{group="shop",state="not_served"\} 1$/m);
+        assert.match(page.body, /Pointsman has stopped/);
+        const remedy = /sudo pointsman takeover --to b/.exec(page.body)?.[0] ?? assert.fail(page.body);
+        await play(lab, commandsOf(`b# ${remedy}`));
+        await lab.servedBy("b");
+      },
+    );
+    await act(t, "the lost machines boot, and site a is a standby", async () => {
+      for (const name of ["a", "web-a", "d"]) await lab.machine(name).switchOn();
       await a.shows("status", /ready: would fail over to a/);
       await lab.undisturbed("b");
     });
