@@ -115,6 +115,8 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
       await follow(ENABLE.slice(0, 1));
       await lab.undisturbed("a");
       await assert.rejects(askStandby());
+      // A fast machine gets here before site b has been up for long enough.
+      await a.shows("plan shop --to b", /would start now/);
       await follow(ENABLE.slice(1, 2));
       assert.ok((await lab.servedBy("a")).some(({ site }) => site === "b"));
       await follow(ENABLE.slice(2));
