@@ -89,7 +89,6 @@ async function openDashboard(t: TestContext, on: Deployment): Promise<Page> {
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
   page.setDefaultTimeout(90_000);
   await page.goto(`https://${on.network.lab.managementAddress(PLACE.b)}:${DASHBOARD_PORT}/`);
-  await page.getByRole("button", { name: "Log in…" }).first().click();
   await page.getByLabel("Token").fill(token.trim());
   await page.keyboard.press("Enter");
   return page;

@@ -6,11 +6,12 @@
 import { Fragment, h, render, type VNode } from "preact";
 import { span } from "../../text/words.js";
 import type { Summary } from "../server/view.js";
-import { isSecure, logOut, OpenDialog, openDialog, TokenHelp } from "./dialog.js";
+import { OpenDialog } from "./dialog.js";
 import { GroupPage, MovePage } from "./group.js";
 import { type Data, isWall, page, shownGroup, start, stored, update } from "./live.js";
+import { isSecure, LoginPage, logOut, openLogin } from "./login.js";
 import { EventsPage, OverviewPage, ReadinessPage, WitnessesPage } from "./overview.js";
-import { clock, Headline, OtherWitnesses, zone } from "./parts.js";
+import { clock, Headline, OtherWitnesses, Prose, zone } from "./parts.js";
 
 const PAGES = [
   ["", "Groups"],
@@ -30,7 +31,7 @@ function App(): VNode {
         <Bar data={data} />
       </header>
       <main class={oldMs === null ? "wrap" : "wrap old"}>
-        {data === null ? <NoData /> : <View data={data} />}
+        <View data={data} />
       </main>
       {data !== null && <Footer data={data} />}
       {dialog !== null && <OpenDialog dialog={dialog} />}
@@ -38,7 +39,9 @@ function App(): VNode {
   );
 }
 
-function View({ data }: { readonly data: Data }): VNode {
+function View({ data }: { readonly data: Data | null }): VNode {
+  if (page.denied !== null || page.login !== null) return <LoginPage />;
+  if (data === null) return <NoData />;
   const [first = "", , moves] = page.path;
   const group = shownGroup();
   const { detail } = data;
@@ -54,33 +57,8 @@ function View({ data }: { readonly data: Data }): VNode {
 }
 
 function NoData(): VNode {
-  if (page.denied === null)
-    return (
-      <Headline
-        answer={{
-          tone: "wait",
-          headline: "No data yet",
-          text: "Waiting for the witness. If it does not answer, open another one.",
-        }}
-      />
-    );
-  const text = `The witness says: ${page.denied}.`;
-  return (
-    <Headline answer={{ tone: "unknown", headline: "Log in to see the cluster", text }}>
-      <TokenHelp />
-      <div class="actions">
-        {isSecure ? (
-          <button type="button" class="button main login" onClick={() => openDialog("login")}>
-            Log in…
-          </button>
-        ) : (
-          <a class="button main" href={location.href.replace(/^http:/, "https:")}>
-            Open with HTTPS
-          </a>
-        )}
-      </div>
-    </Headline>
-  );
+  const text = "Waiting for the witness. If it does not answer, open another one.";
+  return <Headline answer={{ tone: "wait", headline: "No data yet", text }} />;
 }
 
 /** The yellow bar. Only its first words are announced: the age changes every second. */
@@ -90,7 +68,11 @@ function WarningBar({ data: { cluster, now } }: { readonly data: Data }): VNode 
     <div class="cut">
       <div class="wrap">
         {page.oldMs === null ? (
-          cluster.doubts.map((doubt) => <b>{doubt}</b>)
+          cluster.doubts.map((doubt) => (
+            <b>
+              <Prose text={doubt} />
+            </b>
+          ))
         ) : (
           <>
             <b>
@@ -165,7 +147,7 @@ function Footer({ data: { cluster, viewer, now } }: { readonly data: Data }): VN
       )}
       {link("print", () => print())}
       {viewer.canLogOut && link(`log out ${viewer.name}`, () => void logOut())}
-      {viewer.canLogIn && viewer.name === null && isSecure && link("log in", () => openDialog("login"))}
+      {viewer.canLogIn && viewer.name === null && isSecure && link("log in", openLogin)}
       <span>
         Pointsman {cluster.version} at {cluster.witness}, configuration version{" "}
         {cluster.configVersion ?? "none"}

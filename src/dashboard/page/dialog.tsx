@@ -7,8 +7,10 @@
 import { type ComponentChildren, h, type VNode } from "preact";
 import type { PlanPreview } from "../../core/model/admin.js";
 import { span } from "../../text/words.js";
-import type { Act, GroupView, Viewer } from "../server/view.js";
-import { ask, connect, type Data, type Dialog, isRefused, isWall, page, stored, update } from "./live.js";
+import type { Act, GroupView } from "../server/view.js";
+import { ask, type Data, type Dialog, isRefused, isWall, page, update } from "./live.js";
+import { isSecure, openLogin } from "./login.js";
+import { Prose } from "./parts.js";
 
 /** How long a request is retried. Unit: ms. */
 const TIMEOUT_MS = 15_000;
@@ -28,17 +30,13 @@ const HOLD_ENDS: Readonly<Record<number, string>> = {
 /** Counts the dialogs that were opened, so that a late answer does not reach the next one. */
 let opened = 0;
 
-export function openDialog(
-  kind: Dialog["kind"],
-  group: GroupView | null = null,
-  to: string | null = null,
-): void {
+function openDialog(kind: Dialog["kind"], group: GroupView, to: string | null = null): void {
   opened++;
   update({
     dialog: {
       kind,
       to,
-      epoch: group?.epoch ?? 0,
+      epoch: group.epoch,
       plan: null,
       text: "",
       typed: "",
@@ -48,7 +46,7 @@ export function openDialog(
       problem: null,
     },
   });
-  if (group !== null && (kind === "switchover" || kind === "approve")) void followPlan(group.id, opened);
+  if (kind === "switchover" || kind === "approve") void followPlan(group.id, opened);
 }
 
 function change(part: Partial<Dialog>): void {
@@ -124,25 +122,6 @@ function asShownNow(): Partial<Dialog> {
   };
 }
 
-async function logIn(token: string): Promise<void> {
-  change({ isBusy: true, problem: null });
-  const answer = await ask<Viewer>("session", { method: "POST", body: { token: token.trim() } });
-  if (answer === null || isRefused(answer))
-    return change({ isBusy: false, problem: answer?.message ?? "The witness does not answer." });
-  if (isWall) stored("wall", answer.role === "viewer" ? token.trim() : "");
-  close();
-  connect();
-}
-
-export async function logOut(): Promise<void> {
-  stored("wall", "");
-  await ask("session", { method: "DELETE", body: {} });
-  connect();
-}
-
-/** A token must never travel in the clear. */
-export const isSecure = location.protocol === "https:";
-
 export function ActionButtons({
   data,
   group,
@@ -157,7 +136,7 @@ export function ActionButtons({
     return (
       <p class="actions readonly">
         {viewer.canLogIn && isSecure ? (
-          <button type="button" class="link" onClick={() => openDialog("login")}>
+          <button type="button" class="link" onClick={openLogin}>
             Log in as operator to act
           </button>
         ) : (
@@ -322,33 +301,9 @@ function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Questi
   }
 }
 
-/** How to get a login, also in an outage. */
-export function TokenHelp(): VNode {
-  return (
-    <div>
-      <p>
-        The guided setup saved a token in <code>/etc/pointsman/pointsman-tls/dashboard.token</code> on the
-        first witness; your secret store may have a copy. It works even without a leader.
-      </p>
-      <p>
-        An admin makes a new token with <code>pointsman access grant NAME --role operator</code>, which needs
-        a leader. Without either, run <code>sudo pointsman status</code> on any witness.
-      </p>
-    </div>
-  );
-}
-
 export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | null {
   const { kind, text, isBusy } = dialog;
   const group = page.data?.detail;
-  if (kind === "login") {
-    return (
-      <Frame dialog={dialog} title="Log in" button="Log in" isOff={text === ""} submit={() => logIn(text)}>
-        <TokenHelp />
-        <Field name="text" label="Token" value={text} isSecret />
-      </Frame>
-    );
-  }
   if (typeof group !== "object") return null;
   const {
     title,
@@ -390,7 +345,12 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
       isOff={why !== null || !isComplete}
       submit={() => act(request)}
     >
-      {isCurrent && facts.map((fact) => <p>{fact}</p>)}
+      {isCurrent &&
+        facts.map((fact) => (
+          <p>
+            <Prose text={fact} />
+          </p>
+        ))}
       {offersSkip && (
         <label class="choice">
           <input
@@ -403,7 +363,11 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
         </label>
       )}
       {steps !== undefined && <PlanTable steps={steps} />}
-      {why !== null && !isBusy && <p class="obstacle">{why}</p>}
+      {why !== null && !isBusy && (
+        <p class="obstacle">
+          <Prose text={why} />
+        </p>
+      )}
       {reason !== "none" && (
         <Field name="text" label={`Reason (${reason}, recorded in the history)`} value={text} />
       )}
@@ -458,21 +422,16 @@ function Field({
   name,
   label,
   value,
-  isSecret = false,
 }: {
   readonly name: "text" | "typed";
   readonly label: string;
   readonly value: string;
-  readonly isSecret?: boolean;
 }): VNode {
   const onInput = (event: Event): void => change({ [name]: (event.currentTarget as HTMLInputElement).value });
-  const kind = isSecret
-    ? ({ type: "password", autofocus: true } as const)
-    : ({ type: "text", autocomplete: "off" } as const);
   return (
     <label>
       {label}
-      <input {...kind} value={value} maxLength={500} onInput={onInput} />
+      <input type="text" autocomplete="off" value={value} maxLength={500} onInput={onInput} />
     </label>
   );
 }
@@ -497,10 +456,10 @@ function Frame(props: {
         {children}
         <div class="decide">
           <p class="obstacle" role="alert">
-            {dialog.problem}
+            {dialog.problem !== null && <Prose text={dialog.problem} />}
           </p>
           <div class="actions">
-            <button type="button" class="button" autofocus={dialog.kind !== "login"} onClick={close}>
+            <button type="button" class="button" autofocus onClick={close}>
               {dialog.isBusy ? "Close" : "Cancel"}
             </button>
             <button type="submit" class="button main" disabled={isOff || dialog.isBusy}>

@@ -15,6 +15,7 @@ import {
   Icon,
   Panel,
   Points,
+  Prose,
   Records,
   Then,
 } from "./parts.js";
@@ -84,7 +85,9 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
       {advice !== null && (
         <Panel title="What to do">
           <div class="body">
-            <p>{advice}</p>
+            <p>
+              <Prose text={advice} />
+            </p>
             {output.length > 0 && <pre class="code">{output.join("\n")}</pre>}
           </div>
         </Panel>
@@ -294,7 +297,7 @@ function Tracks({ group: { entry, sites } }: { readonly group: GroupView }): VNo
             <span class={`at ${track === "off" ? verdict : track}`}>{badge}</span>
             <span class="soft">
               <Then />
-              {text}
+              <Prose text={text} />
             </span>
           </div>
         ))}
@@ -327,7 +330,9 @@ function Steps({ move }: { readonly move: MoveView }): VNode {
             <span class="time">
               {took} {usual !== "" && <span>usually {usual}</span>}
             </span>
-            <span class="what">{text}</span>
+            <span class="what">
+              <Prose text={text} />
+            </span>
           </li>
         ))}
       </ol>

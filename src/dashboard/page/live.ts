@@ -23,12 +23,12 @@ export type Data = Required<Pick<Frame, "now" | "viewer" | "cluster" | "overview
   Pick<Frame, "detail"> & { readonly rows: readonly Row[] };
 
 export interface Dialog {
-  readonly kind: Act["kind"] | "login";
+  readonly kind: Act["kind"];
   readonly to: string | null;
   /** The group's epoch, as it was shown. */
   readonly epoch: number;
   readonly plan: PlanPreview | null;
-  /** The reason, or the token. */
+  /** The reason. */
   readonly text: string;
   /** The group's name, as it was typed to confirm a move despite checks. */
   readonly typed: string;
@@ -47,6 +47,8 @@ export interface Page {
   readonly data: Data | null;
   /** Why the witness requires a login; null if it does not. */
   readonly denied: string | null;
+  /** Set once the user has opened or sent the login form. */
+  readonly login: { readonly isBusy: boolean; readonly problem: string | null } | null;
   /** How old the data are once they count as old; else null. */
   readonly oldMs: number | null;
   /** The records on the events page. */
@@ -61,6 +63,7 @@ export const page: Page = {
   ...address(),
   data: null,
   denied: null,
+  login: null,
   oldMs: null,
   records: null,
   dialog: null,
@@ -155,7 +158,7 @@ export function start(render: () => void): void {
     const before = page.path.join("/");
     Object.assign(page, address());
     if (page.path.join("/") !== before) {
-      Object.assign(page, { dialog: null, records: null });
+      Object.assign(page, { dialog: null, login: null, records: null });
       link.recordsKey = "";
       scrollTo(0, 0);
     }
@@ -250,7 +253,7 @@ function show(frame: Frame): void {
   const { now, viewer, cluster, overview, detail } = frame;
   if (viewer === undefined || cluster === undefined || overview === undefined) return;
   link.release ??= now.release;
-  if (link.release !== now.release && page.dialog === null) return location.reload();
+  if (link.release !== now.release && page.dialog === null && page.login === null) return location.reload();
   link.offsetMs = Math.min(link.offsetMs, performance.now() - now.wallMs);
   link.freshMs = now.wallMs + link.offsetMs;
   link.freshWallMs = Date.now();

@@ -11,12 +11,15 @@ import {
   OtherWitnesses,
   Panel,
   Points,
+  Prose,
   Records,
   Then,
 } from "./parts.js";
 
 /** Above this number of rows, groups without problems are collapsed. */
 const ROWS_MAX = 50;
+
+const READINESS_COLUMN = "Could it fail over now?";
 
 /** The most urgent first. */
 const STATES: Readonly<Record<GroupCondition, readonly [tone: Tone, word: string]>> = {
@@ -103,7 +106,7 @@ export function NextSteps({ data: { overview, cluster } }: { readonly data: Data
       <ol class="body">
         {overview.nextSteps.map(({ text, commands }, at) => (
           <li>
-            {at + 1}. {text}
+            {at + 1}. <Prose text={text} />
             {commands.length === 0 ? "." : ":"}
             {commands.length > 0 && <pre class="code">{commands.join("\n")}</pre>}
           </li>
@@ -127,13 +130,17 @@ function attentionLine({ tone, text, notes, advice, progress, link, label }: Att
     <li>
       <Icon tone={tone} />
       <div>
-        <b>{text}</b>
+        <b>
+          <Prose text={text} />
+        </b>
         {notes.map((note) => (
-          <small>{note}</small>
+          <small>
+            <Prose text={note} />
+          </small>
         ))}
         {advice !== null && (
           <p class="advice">
-            <b>What to do:</b> {advice}
+            <b>What to do:</b> <Prose text={advice} />
           </p>
         )}
       </div>
@@ -258,7 +265,7 @@ function GroupTable({ data, rows }: { readonly data: Data; readonly rows: readon
               "Group",
               data.cluster.leader === null || page.oldMs !== null ? "Last primary" : "Primary",
               "Status",
-              "Could it fail over now?",
+              READINESS_COLUMN,
               "Last move",
             ].map((name) => (
               <th>{name}</th>
@@ -284,6 +291,7 @@ function groupRow(row: Row, { now, cluster }: Data): VNode {
   const { id, state, site, status, readiness, lastMoveAtMs } = row;
   const [tone, word] = STATES[state];
   const tile = tileOf(row);
+  const couldFailOver = page.oldMs === null ? readiness?.text : "unknown";
   const [look, mark] =
     site === null || cluster.leader === null
       ? ["unknown", ""]
@@ -305,10 +313,15 @@ function groupRow(row: Row, { now, cluster }: Data): VNode {
       </td>
       <td>
         <Then />
-        {status}
+        <Prose text={status} />
       </td>
       <td class={isUnready(row) ? "" : "soft"}>
-        <span class="brief">{page.oldMs === null ? readiness?.text : "unknown"}</span>
+        {couldFailOver !== undefined && (
+          <span class="brief">
+            <span class="narrow">{READINESS_COLUMN} </span>
+            <Prose text={couldFailOver} />
+          </span>
+        )}
       </td>
       <td class="soft nowrap">
         {state === "moving" ? "now" : lastMoveAtMs === null ? "never" : ago(now.clusterMs - lastMoveAtMs)}
@@ -406,7 +419,9 @@ function Table({
               <Icon tone={tone} /> {name}
             </td>
             {cells.map((cell) => (
-              <td>{cell}</td>
+              <td>
+                <Prose text={cell} />
+              </td>
             ))}
           </tr>
         ))}

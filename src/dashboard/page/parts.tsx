@@ -68,6 +68,14 @@ export function Then(): VNode | null {
   return oldMs === null || data === null ? null : <span class="then">At {clock(data.now.wallMs)}: </span>;
 }
 
+/** Text from the witness, with a block for each line, and `commands` as code. Nothing in it is read as HTML. */
+export function Prose({ text }: { readonly text: string }): VNode {
+  const lines = text
+    .split("\n")
+    .map((line) => line.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : <code>{part}</code>)));
+  return <>{lines.length === 1 ? lines : lines.map((line) => <span class="line">{line} </span>)}</>;
+}
+
 /** The first line of every page. Stale data are marked as such before anything else. */
 export function Headline({
   answer,
@@ -84,11 +92,11 @@ export function Headline({
       <div>
         <h1 aria-live="polite">
           <Then />
-          {answer.headline}
+          <Prose text={answer.headline} />
         </h1>
         <p>
           <Then />
-          {answer.text}
+          <Prose text={answer.text} />
         </p>
       </div>
       {children}
@@ -128,9 +136,11 @@ export function Points({
         <li>
           <Icon tone={tone} />
           <div>
-            {text}
+            {typeof text === "string" ? <Prose text={text} /> : text}
             {notes.map((note) => (
-              <small>{note}</small>
+              <small>
+                <Prose text={note} />
+              </small>
             ))}
           </div>
         </li>
@@ -155,7 +165,7 @@ export function Records({
         <li key={`${index}.${seq}`}>
           <time>{time(wallMs)}</time>
           <div class={isBrief ? "brief" : ""}>
-            {message}
+            <Prose text={message} />
             {detail.length > 0 && <pre class="code">{detail.join("\n")}</pre>}
           </div>
         </li>

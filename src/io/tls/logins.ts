@@ -35,7 +35,7 @@ export interface Caller {
 const HOW = {
   admin: "give --identity or --token-file, or use `sudo pointsman` on the machine of a witness",
   metrics: "use https with the token or the certificate of a viewer, or for a beat with its token",
-  dashboard: "open the page with https, and log in with a token",
+  dashboard: "open the page with https",
 };
 
 const WHO = { admin: "a client", metrics: "a scraper", dashboard: "a browser" };
@@ -129,10 +129,12 @@ export class Logins {
         ? refuse("not_allowed", `${name} is a machine and has no role: use the certificate of a person`)
         : { kind: "caller", name, role: kind };
     }
-    if (endpoint.mode === "require")
-      return proof.kind === "plain"
-        ? refuse("tls_required", `this port wants TLS: ${HOW[port]}`)
+    if (endpoint.mode === "require") {
+      if (proof.kind === "plain") return refuse("tls_required", `this port wants TLS: ${HOW[port]}`);
+      return port === "dashboard"
+        ? refuse("no_identity", "this dashboard needs a token")
         : refuse("no_identity", `neither a certificate nor a token was presented: ${HOW[port]}`);
+    }
     this.#remember(presented);
     return unprovenCaller(presented);
   }

@@ -5,14 +5,14 @@ import { loadPageFiles } from "../../../src/dashboard/server/files.js";
 
 const { byPath, release } = await loadPageFiles("1");
 
-test("a page loads at most 12 files of 60 KB together, all from its own witness", () => {
+test("a page loads at most 13 files of 60 KB together, all from its own witness", () => {
   const html = String(byPath.get("/")?.plain);
   const paths = new Set([
     "/",
     ...[...html.matchAll(/(?:href|src)="([^"]*)"/g)].map(([, name]) => `/${name}`),
   ]);
   const files = [...paths].map((path) => byPath.get(path) ?? assert.fail(`${path} is not served`));
-  assert.ok(files.length <= 12, `${files.length} files`);
+  assert.ok(files.length <= 13, `${files.length} files`);
   assert.ok(files.reduce((sum, { gzipped }) => sum + gzipped.length, 0) <= 60_000);
   for (const { plain } of files) {
     for (const [, from = ""] of String(plain).matchAll(/^(?:import|export) .* from "(.*)";$/gm))

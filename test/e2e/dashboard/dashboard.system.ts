@@ -3,15 +3,20 @@
  * tests, which follow each other as one night would. An error on the browser's console fails the test that caused it.
  */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
+import { request as plainRequest, type RequestOptions } from "node:http";
 import { request } from "node:https";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test as nodeTest, type TestContext } from "node:test";
+import { fileURLToPath } from "node:url";
 import type { Browser, BrowserContext, Page } from "playwright-core";
+import { issue } from "../../../src/cli/setup/tls-folder.js";
 import { siteId } from "../../../src/core/base/ids.js";
 import { hashToken } from "../../../src/io/tls/logins.js";
+import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import type { Cluster } from "../harness/cluster.js";
 import { command } from "../harness/command.js";
@@ -21,6 +26,7 @@ import { type Scene, startScene } from "../harness/dashboard/scene.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+const VIEWER = fileURLToPath(new URL("../../../../examples/docker/viewer.mjs", import.meta.url));
 /** The witness that the browser looks at; it is kept from leading. */
 const SEEN = "w-c";
 
@@ -61,11 +67,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
   const closed = () => page.locator("dialog").waitFor({ state: "detached" });
   const lastEpoch = async (group = "shop") => (await cluster.group(SEEN, group)).lastEpoch;
 
-  async function logIn(token: string, opener: string): Promise<void> {
-    await button(opener).click();
+  async function logIn(token: string): Promise<void> {
     await page.getByLabel("Token").fill(token);
     await page.keyboard.press("Enter");
-    await closed();
+    await page.getByLabel("Token").waitFor({ state: "detached" });
   }
 
   async function assertAccessible(): Promise<void> {
@@ -153,12 +158,42 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await scene?.destroy();
   });
 
+  test("asks for the token in a form that is in view at once, and for HTTPS only over HTTP", async () => {
+    losesRequests = true;
+    await open("/", `http://127.0.0.1:${port}/`);
+    await sees("open the page with https");
+    assert.equal(await page.locator("input").count(), 0, "a token could be sent in the clear");
+    await page.getByRole("link", { name: "Open with HTTPS" }).click();
+    for (const [width, height] of [
+      [390, 660],
+      [1280, 700],
+    ] as const) {
+      await page.setViewportSize({ width, height });
+      for (const control of [page.getByLabel("Token"), button("Log in")]) {
+        const box = (await control.boundingBox()) ?? assert.fail("it is hidden");
+        assert.ok(
+          box.width >= 300 && box.x + box.width <= width && box.y + box.height <= height,
+          JSON.stringify(box),
+        );
+      }
+    }
+    assert.doesNotMatch(String(await page.textContent("main")), /https/i);
+    await assertAccessible();
+    await assertFitsPhone();
+
+    await page.keyboard.type("a password");
+    await page.keyboard.press("Enter");
+    await page.getByRole("alert").filter({ hasText: "that is not a token" }).waitFor();
+    assert.deepEqual(await page.locator("[role=alert] code").allTextContents(), ["pointsman access grant"]);
+    await page.goto("about:blank");
+  });
+
   test("shows nothing without a login, and no buttons to a viewer", async () => {
     losesRequests = true;
     const loaded = await open("/groups/shop");
     assert.match(loaded?.headers()["content-security-policy"] ?? "", /frame-ancestors 'none'/);
     await headline("Log in to see the cluster");
-    await logIn(tokens.viewer, "Log in…");
+    await logIn(tokens.viewer);
     await headline("shop is served from a, and is ready to fail over");
     assert.deepEqual(await page.locator(".answer button").allTextContents(), ["Log in as operator to act"]);
     const [cookie] = await context.cookies();
@@ -167,7 +202,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       [true, true, "Strict", "/api"],
     );
 
-    await logIn(tokens.operator, "Log in as operator to act");
+    await button("Log in as operator to act").click();
+    await button("Cancel").click();
+    await button("Log in as operator to act").click();
+    await logIn(tokens.operator);
     await button("Move to b").waitFor();
     assert.ok(((await context.cookies())[0]?.expires ?? 0) < Date.now() / 1000 + 12 * 3600 + 60);
   });
@@ -176,13 +214,53 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     const wall = await browser.newPage({ ignoreHTTPSErrors: true });
     t.after(() => wall.close());
     await wall.goto(`https://127.0.0.1:${port}/?wall`);
-    await wall.getByRole("button", { name: "Log in…" }).click();
     await wall.getByLabel("Token").fill(tokens.viewer);
-    await wall.keyboard.press("Enter");
+    await wall.getByRole("button", { name: "Log in" }).click();
     await wall.getByText("live from w-c").waitFor();
     await wall.context().clearCookies();
     await wall.reload();
     await wall.getByText("live from w-c").waitFor();
+  });
+
+  test("shows no warning and no buttons through the proxy of the Compose demo", async (t) => {
+    await issue(cluster.tlsFolder, { kind: "viewer", name: "demo", hosts: [] });
+    const own = await freePort();
+    const words = [
+      "127.0.0.1",
+      String(own),
+      `https://127.0.0.1:${port}`,
+      join(cluster.tlsFolder, "viewer-demo.pem"),
+    ];
+    const proxy = spawn(process.execPath, [VIEWER, ...words], { stdio: "inherit" });
+    const guest = await browser.newPage();
+    t.after(() => proxy.kill());
+    t.after(() => guest.close());
+    const statusOf = (options: RequestOptions): Promise<number | undefined> =>
+      new Promise((resolve) => {
+        plainRequest({ host: "127.0.0.1", port: own, path: "/api/state", ...options }, (answer) =>
+          resolve(answer.resume().statusCode),
+        )
+          .on("error", () => resolve(undefined))
+          .end();
+      });
+    await until("the proxy answers", async () => (await statusOf({})) === 200);
+    assert.equal(await statusOf({ headers: { host: "other.example" } }), 403);
+    assert.equal(await statusOf({ method: "POST", path: "/api/act" }), 403);
+    await guest.goto(`http://127.0.0.1:${own}/`);
+    await guest.getByText("Nothing is wrong. All 3 groups are served.").waitFor();
+    await guest.getByRole("link", { name: "shop", exact: true }).click();
+    await guest.getByText("Read-only").first().waitFor();
+    assert.equal(await guest.locator(".answer button").count(), 0);
+  });
+
+  test("says on a phone too whether each group could fail over", async () => {
+    await open("/");
+    await page.setViewportSize({ width: 390, height: 800 });
+    const row = page.locator(".groups tr", { hasText: "shop" });
+    await row.getByText("Could it fail over now?", { exact: true }).waitFor();
+    await row.getByText(/yes, to b/).waitFor();
+    await assertFitsPhone();
+    assert.equal(await row.getByText("Could it fail over now?", { exact: true }).isVisible(), false);
   });
 
   test("refuses an action of a viewer, from another origin, at another host, and one that is malformed", async () => {
@@ -336,12 +414,14 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     assert.ok(String(markdown).includes("\\<img src=x onerror=alert(1)\\>"), String(markdown));
     await open("/groups/mail");
     await button("Hold…").click();
-    await page.getByLabel(/^Reason/).fill(MARKUP);
+    await page.getByLabel(/^Reason/).fill(`${MARKUP} \`${MARKUP}\``);
     await page.getByLabel("The hold ends").selectOption("after 4 hours");
     await sees("pointsman hold mail --for 240m");
     await button("Put mail on hold").click();
     await headline("and is on hold (ends in 3 h");
     await sees(`token operator: ${MARKUP}`);
+    assert.deepEqual(await page.locator(".answer code").allTextContents(), [MARKUP]);
+    assert.equal(await page.locator("img").count(), 0);
     await open("/events?group=mail&find=img");
     await sees(`no space left ${MARKUP}`);
     assert.equal(await page.locator("img").count(), 0);
@@ -416,7 +496,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     const relay = await startRelay(port);
     t.after(relay.close);
     await open("/groups/shop", `https://127.0.0.1:${relay.port}/`);
-    await logIn(tokens.operator, "Log in…");
+    await logIn(tokens.operator);
     await button("Move to b").waitFor();
     relay.isCut = true;
     // The page's clocks stop 9 s after the cut, so it must notice by then, however slow the machine is.
@@ -456,7 +536,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     t.after(proxy.close);
     for (const path of ["tools/pointsman", "buffered"]) {
       await open("/groups/billing", `https://127.0.0.1:${proxy.port}/${path}/`);
-      await logIn(tokens.operator, "Log in…");
+      await logIn(tokens.operator);
       assert.ok((await context.cookies()).some((cookie) => cookie.path === `/${path}/api`));
       const [opener, act, result] =
         path === "buffered"
@@ -466,6 +546,9 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       if (path !== "buffered") await page.getByLabel(/^Reason/).fill("through a proxy");
       await button(act).click();
       await headline(result);
+      if (path === "buffered") continue;
+      await page.locator(".why code", { hasText: "pointsman resume billing" }).first().waitFor();
+      assert.doesNotMatch(String(await page.textContent("main")), /`/);
     }
     await page.goto("about:blank");
   });
@@ -537,7 +620,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await until("the token is revoked", async () => (await cluster.ask(SEEN, revoke)).kind === "accepted");
     await headline("Log in to see the cluster");
     await Promise.all([cluster.kill("w-a"), cluster.kill("w-b")]);
-    await logIn(tokens.viewer, "Log in…");
+    await logIn(tokens.viewer);
     await headline("No leader: nothing can fail over.");
     await sees("1 of 3 witnesses responds, and 2 are needed.");
     await sees(`pointsman status --address ${cluster.place("w-a").admin}`);
