@@ -359,6 +359,7 @@ function failsafeIn({ report, claims }: Heard, group: string): AgentFailsafe {
   const facts = {
     agent: report.agent,
     isServing: gate?.serving != null,
+    ...(gate?.serving === null && gate.ungated !== true && { isShut: true as const }),
     isInWitness: report.inWitness === true,
   };
   if (gate === undefined) return { ...facts, claim: "missing" };

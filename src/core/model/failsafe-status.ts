@@ -29,6 +29,8 @@ export interface PromiseStatus {
 export interface AgentFailsafe {
   readonly agent: string;
   readonly isServing: boolean;
+  /** Its gate blocks the traffic. An agent that neither serves nor blocks lets traffic pass without a lease. */
+  readonly isShut?: true;
   readonly isInWitness: boolean;
   /** `older`: its release has no failsafe. `missing`: the group is not in its file. */
   readonly claim: Pick<FailsafeReport, "floor" | "isInUse" | "answers"> | "older" | "missing";

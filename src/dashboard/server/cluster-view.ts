@@ -9,7 +9,7 @@ import { clusterWarnings } from "../../text/warnings.js";
 import { whyNotReady } from "../../text/witness-health.js";
 import { span } from "../../text/words.js";
 import type { ClusterView, WitnessView } from "./view.js";
-import { sentence } from "./words.js";
+import { sentence, stopped } from "./words.js";
 
 /** Without contact with the leader for longer, this witness may have missed something. Unit: ms. */
 const BEHIND_MS = 2000;
@@ -51,7 +51,7 @@ export function clusterView(input: ClusterInput): ClusterView {
       ...learners.map(({ member }) => witnessView(input, { ...member, id: member.witness }, false)),
     ],
     needed: Math.floor(config.witnesses.length / 2) + 1,
-    warnings: clusterWarnings(status),
+    warnings: clusterWarnings(status).map(stopped),
   };
 }
 

@@ -8,7 +8,7 @@ import { type ConditionCode, findCondition } from "../../core/model/condition.js
 import { describeChoices } from "../../core/model/data-text.js";
 import { diagnose, primaryOf } from "../../core/model/diagnose.js";
 import { PRIMARY_SILENT } from "../../core/model/failsafe.js";
-import type { PromiseStatus } from "../../core/model/failsafe-status.js";
+import type { AgentFailsafe, PromiseStatus } from "../../core/model/failsafe-status.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import { withoutPlan } from "../../core/model/legacy-text.js";
@@ -70,8 +70,13 @@ const PROMISES: Readonly<Record<PromiseStatus["path"], string>> = {
 
 const PLAIN = { advice: null, output: [], progress: null } as const;
 
-/** `nowMs`: cluster time. */
-export function groupFacts(report: GroupReport, history: readonly AuditRecord[], nowMs: number): GroupFacts {
+/** `nowMs`: cluster time. `heard`: what the group's agents tell this witness. */
+export function groupFacts(
+  report: GroupReport,
+  history: readonly AuditRecord[],
+  nowMs: number,
+  heard: readonly AgentFailsafe[] = [],
+): GroupFacts {
   const { id, plan, ticket } = report.group;
   const running = runningPlan(report.group);
   const unserved = notServedOf(report);
@@ -81,7 +86,7 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
   const justMoved = plan?.status === "done" && movedAtMs !== null && nowMs - movedAtMs < JUST_MOVED_MS;
   const inside =
     observed !== null
-      ? observing(report, observed, nowMs)
+      ? (blocked(report, observed, heard) ?? observing(report, observed, nowMs))
       : running === null
         ? atRest(report, withoutService, justMoved, nowMs)
         : moving(report, history, running, nowMs);
@@ -199,6 +204,23 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
   };
 }
 
+/** The agents of an observed group should let all traffic pass; null if they do. */
+function blocked(report: GroupReport, { site }: Observed, heard: readonly AgentFailsafe[]): Wording | null {
+  const shut = agentsOf(report).filter(({ name }) => heard.some((one) => one.agent === name && one.isShut));
+  if (shut.length === 0) return null;
+  const names = listed(shut.map(({ name }) => name));
+  const sites = [...new Set(shut.map((agent) => agent.site))];
+  const blocks = `${shut.length === 1 ? `agent ${names} BLOCKS` : `agents ${names} BLOCK`} the traffic at ${listed(sites)}`;
+  return {
+    ...PLAIN,
+    state: sites.includes(site) ? "down" : "warning",
+    status: `only observing, but ${blocks}`,
+    headline: `${report.group.id} is only observed, but ${blocks}`,
+    detail: "The gates of an observed group should be open.",
+    advice: `Check that ${names} can reach the leader, and read the agent's log.`,
+  };
+}
+
 function observing(
   report: GroupReport,
   { site, isDown, serving, outlook }: Observed,
@@ -298,7 +320,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
     return standby === null ? served + clause : `${served}. ${standby}`;
   };
   const again = outcome === null ? "" : " again";
-  const problems = sentence(readiness?.problems.join("; ") ?? "");
+  const problems = readiness?.problems.map(sentence).join("\n") ?? "";
   const waiting = find("rejoin_waits")?.facts.site;
   if (waiting !== undefined)
     return {

@@ -4,7 +4,7 @@ import type { Explanation, GroupReport } from "../../core/model/admin.js";
 import { INTERRUPTING } from "../../core/model/clients.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { primaryOf } from "../../core/model/diagnose.js";
-import type { FailsafeStatus } from "../../core/model/failsafe-status.js";
+import type { AgentFailsafe, FailsafeStatus } from "../../core/model/failsafe-status.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
 import { withoutHoldReason } from "../../core/model/legacy-text.js";
 import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
@@ -55,6 +55,8 @@ export interface GroupInput {
   readonly epoch: number | null;
   /** Raft's current term. */
   readonly term?: number;
+  /** What the group's agents tell this witness. */
+  readonly heard?: readonly AgentFailsafe[];
 }
 
 /** Returns a string with the reason if there is no such view. */
@@ -65,6 +67,7 @@ export function groupView({
   nowWallMs,
   epoch,
   term,
+  heard,
 }: GroupInput): GroupView | string {
   const { group: id, report } = explanation;
   const cluster = state.config;
@@ -86,7 +89,7 @@ export function groupView({
   const rest = withoutDataReasons(report);
   const lanes = lanesOf(past, state.history, term);
   const actions = actionsOf(state, config, current, report, nowMs);
-  const { row, headline, detail, advice, output, unserved } = groupFacts(report, state.history, nowMs);
+  const { row, headline, detail, advice, output, unserved } = groupFacts(report, state.history, nowMs, heard);
   return {
     id,
     epoch: current.lastEpoch,

@@ -4,19 +4,24 @@
  * Observation records have no fields for site, target and opinion, so their message is parsed. The message is
  * replicated state and changes only with the log version; a test parses what the state machine writes.
  */
-import { logIndex, siteId } from "../../core/base/ids.js";
-import { evaluateGroup, evaluateTarget } from "../../core/health/verdict.js";
+import { logIndex, type SiteId, siteId } from "../../core/base/ids.js";
+import { evaluateGroup, evaluateSite, evaluateTarget } from "../../core/health/verdict.js";
 import {
   type ClusterConfig,
   type GroupConfig,
   isRequiredOfPrimary,
+  majority,
   targetKey,
 } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
+import { agentTarget } from "../../core/model/lease.js";
 import { readObservation, readWitnessChange } from "../../core/model/legacy-text.js";
+import { movesOf } from "../../core/model/move.js";
 import type { Opinion } from "../../core/model/observation.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import {
   type AuditRecord,
+  type GroupState,
   HISTORY_MAX,
   type RecordedObservation,
   type State,
@@ -56,7 +61,19 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
   const oldest = state.history.length < HISTORY_MAX ? null : state.history[0];
   const since = (all.length > records.length ? records[0] : oldest) ?? null;
   const changes = records.flatMap((record) => changeOf(record) ?? []);
-  const witnesses = before(state, group, changes, since !== null);
+  const sightings = changes.flatMap((change) => ("sighting" in change ? [change.sighting] : []));
+  const current = lookup(state.groups, group.id);
+  const enabledMs = enabledAt(current);
+  // A group that was enabled later may not have existed yet, so nothing is assumed about its targets.
+  const isCut = since !== null && enabledMs < since.atMs;
+  const witnesses = before(state, group, changes, isCut);
+  // A site serves without its agents while the group is observed, and until agents that were added have started.
+  const asObserved: GroupConfig = { ...group, mode: "observe" };
+  const sites = group.sites.map(({ site }) => {
+    const startedMs = isCut ? undefined : agentsStartedAt(config, sightings, site);
+    const isAwaited = current?.ticket.ungated !== undefined && current.ticket.site === site;
+    return { site, agentsFromMs: Math.max(enabledMs, startedMs ?? (isAwaited ? Infinity : -Infinity)) };
+  });
   const verdicts = new Map<string, VerdictChange[]>(group.sites.map(({ site }) => [site, []]));
   // A check with `required: primary` counts from when it passes until a witness stops probing it.
   const counting = new Set<string>();
@@ -67,7 +84,8 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
     return verdict === "down" && counting.has(key);
   };
   const evaluate = ({ atMs, wallMs }: AuditRecord): void => {
-    for (const { site, verdict: ofHost } of evaluateGroup(config, group, witnesses)) {
+    for (const { site, agentsFromMs } of sites) {
+      const ofHost = evaluateSite(config, atMs > agentsFromMs ? group : asObserved, site, witnesses).verdict;
       const verdict = primaryChecks(group, site).map(hasFailed).includes(true) ? "down" : ofHost;
       const known = verdicts.get(site);
       if (known?.at(-1)?.verdict !== verdict) known?.push({ atMs, wallMs, verdict });
@@ -85,11 +103,26 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
     }
     evaluate(change.record);
   }
-  return {
-    sightings: changes.flatMap((change) => ("sighting" in change ? [change.sighting] : [])),
-    verdicts,
-    since,
-  };
+  return { sightings, verdicts, since };
+}
+
+/** When the group's first switch began, in cluster time. Infinity: it is only observed; -Infinity: that is not kept. */
+function enabledAt(group: GroupState | undefined): number {
+  if (group === undefined || group.observed !== undefined) return Infinity;
+  const first = movesOf(group)[0] ?? group.plan;
+  return first?.from === null ? first.startedAtMs : -Infinity;
+}
+
+/** When a majority had first heard an agent of the site, in cluster time. */
+function agentsStartedAt(
+  config: ClusterConfig,
+  sightings: readonly Sighting[],
+  site: SiteId,
+): number | undefined {
+  const heardBy = new Set<string>();
+  return sightings
+    .filter((one) => one.site === site && one.opinion === "up" && one.target.startsWith(agentTarget("")))
+    .find(({ witness }) => heardBy.add(witness).size >= majority(config))?.atMs;
 }
 
 function changeOf(record: AuditRecord): Change | null {

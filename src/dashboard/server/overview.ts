@@ -13,7 +13,7 @@ import {
   type Overview,
   type Tone,
 } from "./view.js";
-import { brief, recordView, stopped } from "./words.js";
+import { brief, recordView } from "./words.js";
 
 /** Above this number, groups with the same cause share a line; groups with warnings always do. */
 const ALIKE_MAX = 3;
@@ -131,7 +131,7 @@ function clusterLines({ witnesses, needed, warnings }: ClusterView): Attention[]
     {
       ...line,
       text: `${plural(warnings.length, "warning")} about the witnesses`,
-      notes: warnings.slice(0, ALIKE_MAX).map(stopped),
+      notes: warnings.slice(0, ALIKE_MAX),
     },
   ];
 }

@@ -91,7 +91,16 @@ export class Renderer {
     if (explanation === null) return unknownGroupText(group, Object.keys(state.groups));
     const { status } = this.#read().cluster;
     const { term } = status.raft;
-    const view = groupView({ state, explanation, epoch, term, nowMs: now.clusterMs, nowWallMs: now.wallMs });
+    const heard = lookup(present.liveStatus?.agents ?? {}, group) ?? [];
+    const view = groupView({
+      state,
+      explanation,
+      epoch,
+      term,
+      heard,
+      nowMs: now.clusterMs,
+      nowWallMs: now.wallMs,
+    });
     const cluster = clusterView(this.#read().cluster);
     if (typeof view === "string" || cluster.leader !== null) return view;
     return leaderlessGroup(view, explanation.report, cluster, status);

@@ -3,6 +3,7 @@
  * re-evaluated only when one of its inputs has changed, and periodically for changes caused by time alone.
  */
 import type { GroupReport } from "../../core/model/admin.js";
+import type { AgentFailsafe } from "../../core/model/failsafe-status.js";
 import type { State } from "../../core/model/state.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
 import { areSame } from "./thread-copy.js";
@@ -23,7 +24,7 @@ interface Evaluated {
 export interface GroupSource {
   readonly state: () => State;
   /** What the group's agents tell this witness; compared by identity. */
-  readonly heard?: (group: string) => unknown;
+  readonly heard?: (group: string) => readonly AgentFailsafe[] | undefined;
   readonly report: (group: string) => GroupReport | null;
 }
 
@@ -52,16 +53,14 @@ export class Rows {
   #evaluate(id: string, period: number, nowMs: number): Evaluated | null {
     const state = this.#source.state();
     const known = this.#evaluated.get(id);
-    const inputsFor = (targets: readonly string[]) => [
-      this.#source.heard?.(id),
-      ...inputsOf(state, id, targets, period),
-    ];
+    const heard = this.#source.heard?.(id);
+    const inputsFor = (targets: readonly string[]) => [heard, ...inputsOf(state, id, targets, period)];
     if (known?.inputs != null && areSame(known.inputs, inputsFor(known.targets))) return known;
     const report = this.#source.report(id);
     if (report === null) return null;
     const targets = report.sites.flatMap((site) => site.targets.map(({ target }) => target));
     const inputs = isAtRest(report) ? inputsFor(targets) : null;
-    return { facts: groupFacts(report, state.history, nowMs), targets, inputs };
+    return { facts: groupFacts(report, state.history, nowMs, heard), targets, inputs };
   }
 }
 
