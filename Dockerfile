@@ -5,6 +5,8 @@ ARG NODE_IMAGE=node:24-bookworm-slim
 
 FROM $NODE_IMAGE AS build
 WORKDIR /build
+# Otherwise `npm pack` lists thousands of files.
+ENV NPM_CONFIG_LOGLEVEL=warn NPM_CONFIG_UPDATE_NOTIFIER=false
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY tsconfig.base.json LICENSE ./

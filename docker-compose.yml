@@ -48,10 +48,12 @@ services:
       - |
         test -e /tls/ca.key || pointsman tls init /etc/pointsman/pointsman.yaml --dir /tls --admin demo
         for site in a b; do test -e /tls/agent-$$site/agent.key || pointsman tls issue agent $$site --dir /tls; done
-        chown -R node:node /tls/w-?
+        test -e /tls/viewer-demo.pem || pointsman tls issue viewer demo --dir /tls
+        cp -u /tls/viewer-demo.pem /tls/viewer/
+        chown -R node:node /tls/w-? /tls/viewer
     network_mode: none
     healthcheck: { disable: true }
-    volumes: [*config, tls:/tls, tls-a:/tls/w-a, tls-b:/tls/w-b, tls-c:/tls/w-c, tls-agent-a:/tls/agent-a, tls-agent-b:/tls/agent-b]
+    volumes: [*config, tls:/tls, tls-a:/tls/w-a, tls-b:/tls/w-b, tls-c:/tls/w-c, tls-agent-a:/tls/agent-a, tls-agent-b:/tls/agent-b, tls-viewer:/tls/viewer]
 
   site-a:
     <<: *site
@@ -91,10 +93,20 @@ services:
     command: run --config /etc/pointsman/pointsman.yaml --witness w-c --data /var/lib/pointsman
     networks: { wan: { ipv4_address: 10.77.0.13 } }
     ports:
-      - 127.0.0.1:${DASHBOARD_PORT:-7403}:7403
+      - 127.0.0.1:${DASHBOARD_HTTPS_PORT:-7423}:7403
       - 127.0.0.1:${WITNESS_C_ADMIN:-7421}:7401
       - 127.0.0.1:${WITNESS_C_DNS:-5303}:5300/udp
     volumes: [*config, witness-c:/var/lib/pointsman, tls-c:/etc/pointsman/tls:ro]
+
+  # Shows the dashboard without a login, for the demo only.
+  viewer:
+    <<: *common
+    entrypoint: [node, /viewer.mjs, 0.0.0.0, "7403", "https://10.77.0.13:7403", /etc/pointsman/tls/viewer-demo.pem]
+    stop_signal: SIGKILL
+    healthcheck: { disable: true }
+    networks: { wan: { ipv4_address: 10.77.0.101 } }
+    ports: ["127.0.0.1:${DASHBOARD_PORT:-7403}:7403"]
+    volumes: [./examples/docker/viewer.mjs:/viewer.mjs:ro, tls-viewer:/etc/pointsman/tls:ro]
 
   client:
     <<: *common
@@ -108,4 +120,4 @@ services:
 networks:
   wan: { ipam: { config: [{ subnet: 10.77.0.0/24 }] } }
 
-volumes: { witness-a: {}, witness-b: {}, witness-c: {}, agent-a: {}, agent-b: {}, tls: {}, tls-a: {}, tls-b: {}, tls-c: {}, tls-agent-a: {}, tls-agent-b: {} }
+volumes: { witness-a: {}, witness-b: {}, witness-c: {}, agent-a: {}, agent-b: {}, tls: {}, tls-a: {}, tls-b: {}, tls-c: {}, tls-agent-a: {}, tls-agent-b: {}, tls-viewer: {} }

@@ -2,8 +2,8 @@
 # shop.demo themselves, and www.shop.demo points at the primary site.
 
 cluster: compose
-version: 2
-tls: { mode: prefer }          # so that the dashboard opens without a login; use `tls: {}` for anything real
+version: 3
+tls: {}
 
 witnesses:
   w-a: { site: a, peer: 10.77.0.11:7400, admin: 10.77.0.11:7401, dns: 10.77.0.11:5300 }

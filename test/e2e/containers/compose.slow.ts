@@ -94,7 +94,7 @@ test("the demo in containers", {
 
   await act(t, "one command builds it, and only site a answers", async () => {
     await terminal.shows("a", 900_000);
-    assert.doesNotMatch(terminal.output, /obsolete/);
+    assert.doesNotMatch(terminal.output, /obsolete|npm notice/);
     await untilReady(terminal, "b");
     assert.equal((await group()).fence, "agent");
   });
@@ -102,6 +102,19 @@ test("the demo in containers", {
     dashboard = /dashboard: (\S+)/.exec(terminal.output)?.[1] ?? "";
     await page.goto(dashboard);
     await pageShows("a");
+  });
+  await act(t, "neither the dashboard nor the status has a warning", async () => {
+    await until("the dashboard is green", async () => (await page.title()).startsWith("✓ Nothing is wrong"));
+    assert.equal(
+      await page.locator(".icon.care, .icon.down, .cut").count(),
+      0,
+      String(await page.textContent("main")),
+    );
+    for (const witness of ["witness-a", "witness-b", "witness-c"]) {
+      const status = `docker compose exec -T ${witness} pointsman status`;
+      assert.match(await sh(`${status} --check`), /^POINTSMAN OK/);
+      assert.doesNotMatch(await sh(status), /^\s*!/m);
+    }
   });
   await act(t, "a killed service fails over, and nothing moves back", async () => {
     await sh(README.with("kill web-a"));
@@ -127,9 +140,8 @@ test("the demo in containers", {
     assert.match(printed, /^10\.77\.0\.12$/m);
     await terminal.shows("abab");
     const [token = ""] = /pm_[\w-]+/.exec(await sh(README.with("access grant"))) ?? [];
-    await page.goto(dashboard.replace("http:", "https:"));
-    await page.getByText("log in", { exact: true }).click();
-    await page.getByLabel(/token/i).fill(token);
+    await page.goto(`https://127.0.0.1:${process.env["DASHBOARD_HTTPS_PORT"] ?? 7423}/`);
+    await page.getByLabel("Token").fill(token);
     await page.keyboard.press("Enter");
     await page.getByText(/^log out/).waitFor();
     assert.match(await sh(README.with("--identity")), /shop/);
