@@ -68,6 +68,8 @@ export interface ClusterShape {
   readonly oneCheck?: boolean;
   /** The groups have a client check. */
   readonly client?: boolean;
+  /** The gates let the witnesses through, and with them the client check. */
+  readonly allowsWitnesses?: boolean;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {

@@ -42,6 +42,7 @@ const PLAN: Shape = {
   turnMs: optional(isTime),
   stormMs: isTime,
   faults: isList,
+  longOutage: optional(isFlag),
   served: optional((value) => typeof value === "string"),
 };
 
@@ -74,6 +75,7 @@ const CLUSTER: Shape = {
   heartbeats: optional(isFlag),
   weights: optional(isFlag),
   client: optional(isFlag),
+  allowsWitnesses: optional(isFlag),
   oneCheck: optional(isFlag),
   concurrency: optional(whole(1, 1000)),
 };

@@ -31,6 +31,8 @@ export interface Plan {
   readonly ending: Ending;
   /** The site that all groups' names point to before the first switch; absent: there are no names yet. */
   readonly served?: string;
+  /** The ending includes a long outage (outage-rounds.ts). */
+  readonly longOutage?: boolean;
 }
 
 export type Ending =

@@ -15,6 +15,10 @@ import { type Ailment, CHORE_AILMENTS, WRITE_AILMENTS } from "./hosts/database.j
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
+  return withClients(drawAnyPlan(seed));
+}
+
+function drawAnyPlan(seed: number): Plan {
   if (new Dice(seed, "year").chance(1 / 10)) return drawYearPlan(seed);
   if (new Dice(seed, "live service").chance(1 / 25)) return drawLivePlan(seed);
   return withData(withColdStandbys(drawWarmPlan(seed)));
@@ -25,12 +29,24 @@ export function drawPlanOf(
   seed: number,
   only: { readonly hostile: boolean; readonly data?: boolean; readonly year?: boolean },
 ): Plan {
-  if (only.year === true) return drawYearPlan(seed);
-  if (only.hostile) return drawHostilePlan(seed);
+  if (only.year === true) return withClients(drawYearPlan(seed));
+  if (only.hostile) return withClients(drawHostilePlan(seed));
   const dice = new Dice(seed, "borrowed plan");
   let plan = drawPlan(seed);
   while (only.data === true && plan.cluster.dataLoss === undefined) plan = drawPlan(dice.between(1, 1e9));
   return { ...plan, seed };
+}
+
+/**
+ * Small clusters of every kind get receivers and a long outage, and most of them a client check, which usually passes
+ * through a shut gate. The first release had none of this.
+ */
+function withClients(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "clients");
+  if (plan.firstRelease === true || plan.cluster.groups > 3) return plan;
+  if (!dice.chance(plan.cluster.agents ? 0.5 : 0.1)) return plan;
+  const check = dice.chance(0.7) && { client: true, allowsWitnesses: dice.chance(0.8) };
+  return { ...plan, cluster: { ...plan.cluster, notify: true, ...check }, longOutage: true };
 }
 
 /** In many small clusters with agents the first group has a database. Often little else goes wrong. */

@@ -4,6 +4,7 @@
  */
 import { demand, type Scene } from "./demand.js";
 import { Dice } from "./dice.js";
+import { LONG_OUTAGE_MS } from "./outage-rounds.js";
 import { restoreOnto } from "./world/restore.js";
 import { leads } from "./world.js";
 
@@ -12,7 +13,8 @@ const OFF_MS = 2100;
 const WITHIN_MS = 60_000;
 const OPERATOR_MS = 1000;
 
-export function playRestore({ world, hosts, clients, play }: Scene): void {
+/** `isLate`: the operator resumes the groups only after a long time. */
+export function playRestore({ world, hosts, clients, play }: Scene, isLate = false): void {
   const { processes, network, options } = world;
   const dice = new Dice(options.seed, "restore rounds");
   const anySite = (): string => dice.pick(options.config.sites).id;
@@ -51,6 +53,7 @@ export function playRestore({ world, hosts, clients, play }: Scene): void {
   for (const process of processes) world.wipe(process);
   restoreOnto(world, backup, config);
   for (const process of processes) world.start(process, config);
+  if (isLate) world.run(LONG_OUTAGE_MS);
 
   const operate = (): void => {
     for (const { id, mode, proposal } of Object.values(stateNow()?.groups ?? {})) {

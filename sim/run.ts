@@ -50,6 +50,7 @@ import { watchReads } from "./checks/reads.js";
 import { watchReasons } from "./checks/reasons.js";
 import { watchReleases } from "./checks/releases.js";
 import { watchRouteSlots } from "./checks/route-slots.js";
+import { ServedCheck } from "./checks/served.js";
 import { watchServices } from "./checks/services.js";
 import { watchSetAside } from "./checks/set-aside.js";
 import { watchStaleViews } from "./checks/stale-views.js";
@@ -67,6 +68,7 @@ import { FaultPlayer } from "./fault-player.js";
 import { Hosts } from "./hosts/hosts.js";
 import { keepOperatorsHonest } from "./hosts/power.js";
 import { checkLiveness } from "./liveness.js";
+import { playLongOutage } from "./outage-rounds.js";
 import { drawPlan } from "./random-plan.js";
 import { playReadiness } from "./readiness-rounds.js";
 import { FIRST_RELEASE } from "./releases.js";
@@ -138,7 +140,9 @@ function run(plan: Plan, options: RunOptions): SimResult {
     }
     const hosts = new Hosts(world, documentOf(plan.cluster));
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
+    hosts.allowsWitnesses = plan.cluster.allowsWitnesses === true;
     probeDatabases(world, hosts);
+    new ServedCheck(world, hosts);
     options.attach?.(world, hosts);
     if (plan.ending.kind === "takeover") playTakeover(plan, world, hosts);
     else if (plan.ending.kind === "year") playWholeYear(plan, plan.ending, world, hosts, seen.marks);
@@ -195,7 +199,7 @@ function playTakeover(plan: Plan, world: World, hosts: Hosts): void {
   const clients = new Clients(world);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   storm.storm();
-  new TakeoverRounds({ world, clients, hosts, play: storm }, check).play();
+  new TakeoverRounds({ world, clients, hosts, play: storm }, check).play(plan.longOutage === true);
   checkServices();
 }
 
@@ -211,7 +215,7 @@ function playRestored(plan: Plan, world: World, hosts: Hosts): void {
   const scene = { world, clients, hosts, play: storm };
   const hasData = plan.cluster.dataLoss !== undefined;
   if (hasData) operate(scene);
-  playRestore(scene);
+  playRestore(scene, plan.longOutage === true);
   if (hasData) playData(scene);
   checkServices();
 }
@@ -244,7 +248,9 @@ function playEnabled(plan: Plan, world: World, hosts: Hosts): void {
   watchLiveService(world, hosts);
   const clients = new Clients(world);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
-  playEnable({ world, clients, hosts, play: storm }, documentOf(plan.cluster), plan.stormMs);
+  const scene = { world, clients, hosts, play: storm };
+  playEnable(scene, documentOf(plan.cluster), plan.stormMs);
+  if (plan.longOutage === true) playLongOutage(scene);
 }
 
 /** Every checker watches from the first event to the last. */
@@ -318,5 +324,6 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   checkBudget(world.options.config, audit.all());
   if (isOver) clientChecks?.finish();
   if (isOver) leaderAlarms?.finish();
+  if (plan.longOutage === true) playLongOutage({ world, clients, hosts, play: storm });
   return failsafe;
 }

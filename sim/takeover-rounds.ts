@@ -11,6 +11,7 @@ import { EMPTY_STATE, type State } from "../src/core/model/state.js";
 import type { TakeoverCheck } from "./checks/takeover.js";
 import { demand, type Scene } from "./demand.js";
 import { Dice } from "./dice.js";
+import { LONG_OUTAGE_MS } from "./outage-rounds.js";
 import { Violation } from "./violation.js";
 import { takeOver } from "./world/takeover-command.js";
 import { leads, type Process } from "./world.js";
@@ -52,7 +53,8 @@ export class TakeoverRounds {
     this.#lostSites = sites.filter((site) => site !== this.#to);
   }
 
-  play(): void {
+  /** `isLate`: the operator takes over only after a long time. */
+  play(isLate = false): void {
     const { world } = this.#scene;
     const dice = this.#dice;
     this.#heal();
@@ -62,6 +64,7 @@ export class TakeoverRounds {
     if (dice.chance(0.5)) this.#askForSwitch(dice.pick(this.#lost));
     const isOff = dice.chance(0.7);
     if (isOff) this.#powerOff();
+    if (isLate) world.run(LONG_OUTAGE_MS);
     const founder = this.#takeOver();
     world.network.loss = 0;
     this.#demandServed(founder, this.#to);

@@ -128,6 +128,12 @@ export class Database {
     return this.state === "primary" && !this.holdsCommits && this.isWorking && !this.#isOverdue;
   }
 
+  /** For how long its oldest commit has waited for a standby. */
+  get commitWaitMs(): number {
+    const { nowMs } = this.machine.agenda;
+    return nowMs - (this.#waiting[0]?.atMs ?? nowMs);
+  }
+
   get following(): SiteId | null {
     return this.machine.agenda.nowMs - this.#receivedAtMs < SILENT_MS ? this.upstream : null;
   }

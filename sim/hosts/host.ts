@@ -277,6 +277,22 @@ export class Host {
     return !this.#isAsleep && gate !== undefined && (gate.isFreed || gate.passes(this.#around.agenda.nowMs));
   }
 
+  get isReachable(): boolean {
+    return this.isPowered && !this.#isAsleep;
+  }
+
+  /** A client gets in, with or without a lease. */
+  admits(group: string): boolean {
+    return this.passes(group) || (this.isReachable && this.gates.get(group)?.isBypassed === true);
+  }
+
+  /** A connection that the gate lets through is accepted. A read-only database accepts it too. */
+  accepts(group: string): boolean {
+    const jobs = this.databases.get(group);
+    const hasDatabase = jobs?.isLeader !== true || jobs.database.isWorking;
+    return this.isReachable && hasDatabase && this.services.get(group)?.isUp !== false;
+  }
+
   /** Starts the agent on what its disk holds. */
   start(): void {
     // A primary that has left serves after a boot, although its agent is disabled.

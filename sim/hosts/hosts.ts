@@ -35,6 +35,8 @@ export class Hosts {
 
   /** Agents reach each other directly, and not only through witnesses. */
   hasDirectPath = true;
+  /** The gates have the witnesses on their allow lists, so a `client` check passes through a shut one. */
+  allowsWitnesses = false;
   readonly #groups: readonly string[];
   readonly #around: (keepsData: (group: GroupConfig) => boolean) => Surroundings;
   readonly #onEach: ((host: Host) => void)[] = [];
@@ -95,7 +97,7 @@ export class Hosts {
       this.#all.push(new Host(agent, site, groups, this.#around(keepsData)));
     }
     if (this.all.length > 0) runPowerOffHooks(world, this.all);
-    world.clientPath.openSites = (group) => (this.guards(group) ? this.open(group) : null);
+    world.clientPath.openSites = (group) => (this.guards(group) ? this.#answering(group) : null);
     world.watch({
       onEffect: (process, effect) => {
         if (effect.kind === "prompt_agent" && !isOlder(process)) this.#prompt(world, process, effect.agent);
@@ -239,6 +241,13 @@ export class Hosts {
   running(group: string): readonly SiteId[] {
     const hosts = this.all.filter(({ services }) => services.get(group)?.runsUnderLease === true);
     return [...new Set(hosts.map(({ site }) => site))];
+  }
+
+  /** The sites that answer a witness's `client` check. */
+  #answering(group: string): readonly SiteId[] {
+    const answers = (host: Host): boolean =>
+      this.allowsWitnesses ? host.accepts(group) : host.admits(group);
+    return [...new Set(this.all.filter(answers).map(({ site }) => site))];
   }
 
   /** The sites at which traffic of the group passes now. */

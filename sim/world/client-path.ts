@@ -10,7 +10,7 @@ import type { Process, World } from "../world.js";
 const RTT_MS = 10;
 
 export class ClientPath {
-  /** The sites whose agents let the group's traffic in; null: it has no agents. */
+  /** The sites whose hosts let the check in; null: it has no agents. */
   openSites: (group: string) => readonly SiteId[] | null = () => null;
   readonly #world: World;
   readonly #cached = new Map<string, { readonly site: SiteId | undefined; readonly untilMs: number }>();

@@ -93,6 +93,11 @@ export class Network {
     );
   }
 
+  /** True while the packets from `from` to `to` are held, to be delivered later. */
+  isClogged(from: string, to: string): boolean {
+    return this.#link(from, to).waiting !== null;
+  }
+
   /** Resets connections: packets in flight from `from` to `to` never arrive. */
   reset(from: string, to: string): void {
     this.#link(from, to).resets++;

@@ -7,6 +7,7 @@ import { demand, type Scene } from "../demand.js";
 import { Dice } from "../dice.js";
 import type { Ending, Plan } from "../fault-plan.js";
 import { keepOperatorsHonest } from "../hosts/power.js";
+import { playLongOutage } from "../outage-rounds.js";
 import type { Act, ActKind } from "./acts.js";
 import { Groups } from "./groups.js";
 import { Machines } from "./machines.js";
@@ -52,12 +53,14 @@ export function playYear(scene: Scene, plan: Plan, { acts, isObserved }: YearEnd
     return hosts.open(GROUP).length > 0 && operator.state?.groups[GROUP]?.plan?.status === "done";
   });
   play.begin();
+  const beforeOutage = plan.longOutage === true ? actBeforeOutage(acts, plan.seed) : undefined;
   for (const act of acts) {
     const dice = new Dice(act.choice, act.kind);
     machines.backUp();
     world.note(act.kind);
     const mayAct = AROUND_ABSENCES.includes(act.kind) || groups.tryBringingBack(dice);
     if (mayAct && carryOut(act, dice, operator, machines, witnesses, groups)) watch.onDone(act.kind);
+    if (act === beforeOutage) playLongOutage(scene);
     world.run(dice.spread(100, 4000));
   }
   play.pause();
@@ -65,6 +68,13 @@ export function playYear(scene: Scene, plan: Plan, { acts, isObserved }: YearEnd
   heal(operator);
   groups.bringBack(new Dice(plan.seed, "groups return"));
   testReadiness(operator, new Dice(plan.seed, "end of the year"));
+}
+
+/** An unfinished leave is the rarest state for an outage, so it is preferred. */
+function actBeforeOutage(acts: readonly Act[], seed: number): Act | undefined {
+  const dice = new Dice(seed, "act before the outage");
+  const leaves = acts.filter(({ kind }) => kind === "leave");
+  return dice.shuffled(leaves.length > 0 && dice.chance(0.5) ? leaves : acts)[0];
 }
 
 function carryOut(

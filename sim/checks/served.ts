@@ -1,0 +1,231 @@
+/**
+ * "Served" means that a client is served (S7). Compares each running witness's word, `clients` in its status, with a
+ * client outside the gates' allow lists (world/outside-client.ts).
+ *
+ * - Once a gate or a database has refused the client for 8 s, no witness says "served".
+ * - A witness that has known of that for 15 s says "not served", and after 35 s in which it could send, somebody has
+ *   paged. It knows while each agent of the site either reports to it, or is down while the witness has a leader.
+ *   A planned move or a first start adds 30 s, and a database that is stopped under a hold 5 minutes.
+ * - Once a witness has had 15 s of good news about a served client, it neither says nor pages "not served", until the
+ *   client fails, its own client check does, or a majority loses the site.
+ * - If all witnesses have had good news and a leader for 15 s, each says "served".
+ *
+ * The bounds count by the slowest witness's clock, and anew for a witness that was paused or restarted.
+ */
+import type { SiteId } from "../../src/core/base/ids.js";
+import type { ClientStatus } from "../../src/core/model/clients.js";
+import { type GroupConfig, majority } from "../../src/core/model/config.js";
+import { agentsAt } from "../../src/core/model/lease.js";
+import type { GroupState } from "../../src/core/model/state.js";
+import type { Effect, Input } from "../../src/core/witness/contract.js";
+import type { Hosts } from "../hosts/hosts.js";
+import { Violation } from "../violation.js";
+import { type Visit, visit } from "../world/outside-client.js";
+import { leads, type Process, type World } from "../world.js";
+import { Senses } from "./witness-senses.js";
+
+const SERVED_IS_TRUE = "S7 ServedIsTrue";
+const SERVED_IS_TOLD = "S7 ServedIsTold";
+const OUTAGE_IS_TRUE = "S7 NotServedIsTrue";
+const OUTAGE_IS_TOLD = "S7 NotServedIsTold";
+
+/** The header's bounds. Unit: ms. */
+const BOUND_MS = {
+  served: 8000,
+  word: 15_000,
+  page: 35_000,
+  plannedMove: 30_000,
+  heldRestart: 300_000,
+} as const;
+/** How often the client sends a request, and how often a witness is asked. A status costs far more. Unit: ms. */
+const EVERY_MS = { visit: 100, word: 2000 } as const;
+/** The other groups of a large configuration are like the first ones. */
+const GROUPS_MAX = 3;
+/** The receiver that wants every event. */
+const RECEIVER = "chat";
+
+/** What one process of a witness has been through with one group. Each duration is without a break. Unit: ms. */
+class Experience {
+  refusedMs = 0;
+  knownMs = 0;
+  /** The part of `knownMs` in which a message could be sent. */
+  sendableMs = 0;
+  /** The quiet period that applies to the current outage. */
+  quietMs = 0;
+  goodNewsMs = 0;
+  calmMs = 0;
+  /** Something has pointed to an outage, and no lasting good news has followed. */
+  hasGrounds = true;
+  askedAtMs = 0;
+}
+
+interface Listener {
+  readonly senses: Senses;
+  readonly groups: Map<string, Experience>;
+}
+
+export class ServedCheck {
+  readonly #world: World;
+  readonly #hosts: Hosts;
+  readonly #listeners = new Map<Process, Listener>();
+  /** The groups that were last reported as not served: by the log, or by the alarm of the witness named first. */
+  readonly #paged = new Set<string>();
+  #visitedAtMs = 0;
+
+  constructor(world: World, hosts: Hosts) {
+    this.#world = world;
+    this.#hosts = hosts;
+    world.watch({
+      onInput: (process, input) => this.#onInput(process, input),
+      onEffect: (process, effect) => this.#onEffect(process, effect),
+      onResume: (process) => this.#listenerOf(process).groups.clear(),
+    });
+  }
+
+  #listenerOf(process: Process): Listener {
+    const known = this.#listeners.get(process);
+    if (known?.senses.incarnation === process.incarnation) return known;
+    const fresh = { senses: new Senses(this.#world, process), groups: new Map() };
+    this.#listeners.set(process, fresh);
+    return fresh;
+  }
+
+  #onInput(process: Process, input: Input): void {
+    this.#listenerOf(process).senses.onInput(input);
+    const { agenda, processes } = this.#world;
+    const gapMs = agenda.nowMs - this.#visitedAtMs;
+    if (input.kind !== "tick" || gapMs < EVERY_MS.visit) return;
+    this.#visitedAtMs = agenda.nowMs;
+    const running = processes.filter((one) => one.witness?.config != null && !one.paused);
+    const rate = Math.min(1, ...running.map(({ clock }) => clock.rate));
+    const listeners = running.map((one) => this.#listenerOf(one));
+    for (const listener of listeners)
+      for (const group of listener.senses.process.witness?.config?.groups.slice(0, GROUPS_MAX) ?? [])
+        this.#follow(listener, listeners, group, rate * Math.min(gapMs, 2 * EVERY_MS.visit));
+  }
+
+  #follow(listener: Listener, all: readonly Listener[], group: GroupConfig, stepMs: number): void {
+    const { senses, groups } = listener;
+    const { process } = senses;
+    const state = process.witness?.state.groups[group.id];
+    if (state === undefined) return;
+    const past = groups.get(group.id) ?? new Experience();
+    groups.set(group.id, past);
+    const seen = visit(this.#world, this.#hosts, group);
+    const { site, result } = seen;
+    const counted = (ms: number, goesOn: boolean): number => (goesOn ? ms + stepMs : 0);
+
+    const isRefused = site !== null && isWatched(group, seen) && !this.#isDelayed(process, site);
+    past.refusedMs = counted(past.refusedMs, isRefused);
+    past.knownMs = counted(past.knownMs, isRefused && this.#knows(senses, group, site));
+    past.sendableMs = counted(past.sendableMs, past.knownMs > 0 && this.#canSend(process));
+    past.quietMs = isRefused ? Math.max(past.quietMs, this.#quietMs(state, seen)) : 0;
+
+    const isServed = site !== null && result === "served";
+    const hasGoodNews = ({ senses: one }: Listener): boolean =>
+      isServed && one.hearsAll(group, site) && !one.failsSiteCheck(group, site);
+    const isDoubted =
+      senses.failsClientCheck(group) ||
+      all.filter((one) => !hasGoodNews(one)).length >= majority(process.witness?.config ?? process.config);
+    past.goodNewsMs = counted(past.goodNewsMs, hasGoodNews(listener) && !isDoubted);
+    past.hasGrounds = !isServed || isDoubted || (past.hasGrounds && past.goodNewsMs < BOUND_MS.word);
+    const isCalm = (one: Listener): boolean =>
+      hasGoodNews(one) && !one.senses.failsClientCheck(group) && one.senses.hasLeader;
+    past.calmMs = counted(past.calmMs, state.plan?.status !== "running" && all.every(isCalm));
+
+    const isDue = past.refusedMs > BOUND_MS.served || !past.hasGrounds;
+    if (!isDue || this.#world.agenda.nowMs - past.askedAtMs < EVERY_MS.word) return;
+    past.askedAtMs = this.#world.agenda.nowMs;
+    this.#compare(process, group, state, past, seen);
+  }
+
+  #compare(process: Process, group: GroupConfig, state: GroupState, past: Experience, seen: Visit): void {
+    const word = wordOf(process, group.id);
+    const wrong = (promise: string, what: string): Violation =>
+      new Violation(promise, `${process.id} ${what}; it says of ${group.id}: ${JSON.stringify(word)}`);
+    const refusal = `that the ${seen.result} at ${seen.site} refuses the client`;
+    if (word?.state === "served" && past.refusedMs > BOUND_MS.served)
+      throw wrong(SERVED_IS_TRUE, `has missed for ${Math.round(past.refusedMs)} ms ${refusal}`);
+    if (word?.state !== "not_served" && past.knownMs > BOUND_MS.word + past.quietMs)
+      throw wrong(OUTAGE_IS_TOLD, `has known for ${Math.round(past.knownMs)} ms ${refusal}`);
+    if (past.sendableMs > BOUND_MS.page + past.quietMs && !this.#isPaged(group.id))
+      throw wrong(OUTAGE_IS_TOLD, `has known for ${Math.round(past.knownMs)} ms ${refusal}, but no page`);
+    // What the log says is judged at the leader, since a follower's copy may be old.
+    const isFromLog = state.notServed !== undefined && !(leads(process) && !this.#hasAnyGrounds(group.id));
+    if (word?.state === "not_served" && !past.hasGrounds && !isFromLog)
+      throw wrong(OUTAGE_IS_TRUE, "has no grounds to doubt that the client is served");
+    const hasWord = group.client !== undefined || group.fence.kind === "agent";
+    if (word?.state !== "served" && hasWord && past.calmMs > BOUND_MS.word)
+      throw wrong(SERVED_IS_TOLD, `has seen a calm cluster for ${Math.round(past.calmMs)} ms`);
+  }
+
+  #knows(senses: Senses, group: GroupConfig, site: SiteId): boolean {
+    const isDown = (agent: string): boolean =>
+      this.#hosts.all.every((host) => host.agent !== agent || !host.isResponsive);
+    const agents = agentsAt(group, site);
+    return (
+      agents.length > 0 &&
+      agents.every((agent) => senses.hears(agent, group.id) || (senses.hasLeader && isDown(agent)))
+    );
+  }
+
+  /** A report that was held up looks new when it arrives. */
+  #isDelayed({ id }: Process, site: SiteId): boolean {
+    return this.#world.network.isClogged(`site ${site}`, id);
+  }
+
+  #quietMs({ plan, mode, leave }: GroupState, { site, result }: Visit): number {
+    const isHeld = mode === "hold" && leave === undefined;
+    const database = this.#hosts.databases("shop").find((one) => one.site === site);
+    if (result === "database" && isHeld && !(database?.state === "primary" && database.isAnswering))
+      return BOUND_MS.heldRestart;
+    const isPlanned = plan === null || (plan.kind !== "failover" && plan.status === "running");
+    return isPlanned ? BOUND_MS.plannedMove : 0;
+  }
+
+  /** A receiver that has failed is tried again only after a pause. */
+  #canSend({ witness }: Process): boolean {
+    const { agenda, receivers } = this.#world;
+    const outbox = witness?.state.notifications?.outboxes.find(({ receiver }) => receiver === RECEIVER);
+    return (
+      witness?.config?.notify?.some(({ id }) => id === RECEIVER) === true &&
+      agenda.nowMs > receivers.unreliableUntilMs &&
+      outbox?.message?.error == null
+    );
+  }
+
+  #hasAnyGrounds(group: string): boolean {
+    return [...this.#listeners.values()].some(({ groups }) => groups.get(group)?.hasGrounds !== false);
+  }
+
+  #isPaged(group: string): boolean {
+    return this.#paged.has(group);
+  }
+
+  #onEffect(process: Process, effect: Effect): void {
+    if ((effect.kind !== "alarm" && effect.kind !== "notify") || effect.receiver.id !== RECEIVER) return;
+    const told =
+      effect.kind === "alarm"
+        ? (effect.alarm.groups ?? []).map(({ group }) => ({ event: effect.alarm.event, group }))
+        : effect.message.notices;
+    for (const { event, group } of told) {
+      if (group === null) continue;
+      if (event === "served") this.#paged.delete(group);
+      if (event !== "not_served") continue;
+      this.#paged.add(group);
+      const isNewAlarm = effect.kind === "alarm" && effect.attempt === 1;
+      if (isNewAlarm && this.#listenerOf(process).groups.get(group)?.hasGrounds === false)
+        throw new Violation(OUTAGE_IS_TRUE, `${process.id} pages about ${group}, whose client is served`);
+    }
+  }
+}
+
+/** The configuration puts what refuses the client in Pointsman's hands. */
+function isWatched({ fence, data }: GroupConfig, { result }: Visit): boolean {
+  return result === "gate" ? fence.kind === "agent" : result === "database" && data !== undefined;
+}
+
+function wordOf({ witness }: Process, group: string): ClientStatus | undefined {
+  const answer = witness?.status({ groups: [group] });
+  return answer?.kind === "status" ? answer.status.groups[0]?.clients : undefined;
+}
