@@ -1,0 +1,151 @@
+/** Outages that the witnesses' own client check misses. sim/checks/served.ts compares their word with a client. */
+import assert from "node:assert/strict";
+import { ServedCheck } from "../../sim/checks/served.js";
+import type { ClusterShape } from "../../sim/document.js";
+import { LONG_OUTAGE_MS } from "../../sim/outage-rounds.js";
+import { type Visit, visit } from "../../sim/world/outside-client.js";
+import { epoch } from "../../src/core/base/ids.js";
+import { DataScene } from "./data-fixture.js";
+import { Scene, scenario } from "./failsafe-fixture.js";
+
+const SHAPE = { notify: true, tickMs: 50 } as const;
+/** Longer than the checker gives a calm cluster to say "served". Unit: ms. */
+const CALM_MS = 20_000;
+/** An outage lasts 10 s before it is reported. Unit: ms. */
+const PAGED_MS = 16_000;
+
+const SERVICES: Readonly<Record<string, (seed: number, shape?: Partial<ClusterShape>) => Scene>> = {
+  "a client check": (seed, shape) => new Scene(seed, { ...SHAPE, client: true, ...shape }).begin(),
+  "no client check": (seed, shape) => new Scene(seed, { ...SHAPE, ...shape }).begin(),
+  "a database": (seed, shape) =>
+    new DataScene(seed, "none", { ...SHAPE, client: true, ...shape }).settlesAt("a"),
+};
+
+/** A served group whose gates let the witnesses through. */
+class Story {
+  readonly #scene: Scene;
+  /** The events about clients that were sent to `chat`. */
+  readonly #pages: string[] = [];
+
+  constructor(scene: Scene) {
+    this.#scene = scene;
+    scene.hosts.allowsWitnesses = true;
+    new ServedCheck(scene.world, scene.hosts);
+    scene.world.watch({
+      onEffect: (_, effect) => {
+        if (!("receiver" in effect) || effect.receiver.id !== "chat") return;
+        const told = effect.kind === "alarm" ? [effect.alarm] : effect.message.notices;
+        this.#pages.push(...told.map(({ event }) => event).filter((event) => event.endsWith("served")));
+      },
+    });
+    scene.world.run(CALM_MS);
+    this.#expect("served", "served");
+    assert.deepEqual(this.#pages, []);
+  }
+
+  isPaged(cause: Visit["result"]): void {
+    this.#scene.world.run(LONG_OUTAGE_MS);
+    this.#expect(cause, "not_served");
+    assert.equal(this.#pages.at(-1), "not_served");
+  }
+
+  isPagedSoon(cause: Visit["result"]): void {
+    const { world } = this.#scene;
+    const fromMs = world.agenda.nowMs;
+    world.runUntil(() => this.#pages.length > 0, LONG_OUTAGE_MS);
+    const tookMs = world.agenda.nowMs - fromMs;
+    world.run(LONG_OUTAGE_MS - tookMs);
+    this.#expect(cause, "not_served");
+    assert.equal(this.#pages.at(-1), "not_served");
+    assert.ok(tookMs < PAGED_MS, `the page took ${tookMs} ms`);
+  }
+
+  isUnknown(client: Visit["result"]): void {
+    this.#scene.world.run(LONG_OUTAGE_MS);
+    this.#expect(client, "unknown");
+    assert.deepEqual(this.#pages, []);
+  }
+
+  recovers(): void {
+    this.#scene.world.run(LONG_OUTAGE_MS);
+    this.#expect("served", "served");
+    assert.equal(this.#pages.at(-1), "served");
+  }
+
+  #expect(client: Visit["result"], word: string): void {
+    const { world, hosts, config } = this.#scene;
+    assert.equal(visit(world, hosts, config.groups[0] ?? assert.fail()).result, client);
+    for (const { id, witness } of world.processes) {
+      const answer = witness?.status();
+      if (answer?.kind === "status") assert.equal(answer.status.groups[0]?.clients?.state, word, id);
+    }
+  }
+}
+
+for (const [what, serving] of Object.entries(SERVICES)) {
+  scenario(`the last witness pages when the standby and the tie-breaker are off, with ${what}`, (seed) => {
+    const scene = serving(seed);
+    const { world } = scene;
+    const story = new Story(scene);
+    scene.host("b-1").powerOff();
+    world.crash(world.process("w-b"));
+    world.run(5000);
+    scene.serves("a");
+    world.crash(world.process("w-c"));
+    story.isPagedSoon("gate");
+    scene.host("b-1").start();
+    for (const process of world.processes) world.start(process);
+    story.recovers();
+  });
+
+  scenario(`a primary that dies during an unfinished leave pages, with ${what}`, (seed) => {
+    const scene = serving(seed, { stopMs: 1500 });
+    const story = new Story(scene);
+    scene.host("b-1").departures.isFailing = true;
+    const groups = [{ group: "shop", epoch: scene.group()?.lastEpoch ?? epoch(0) }];
+    scene.insist({ kind: "leave", groups, off: [], by: "ann" });
+    scene.serves("a");
+    scene.host("a-1").powerOff();
+    story.isPagedSoon("gate");
+  });
+
+  scenario(`the gates that a restore has shut page, with ${what}`, (seed) => {
+    const scene = serving(seed);
+    const story = new Story(scene);
+    scene.replaceCluster(scene.state);
+    story.isPagedSoon("gate");
+    scene.resume();
+    story.recovers();
+  });
+}
+
+scenario("a restored cluster pages when its database has gone back in time", (seed) => {
+  const scene = new DataScene(seed, "none", { ...SHAPE, client: true }).settlesAt("a");
+  const story = new Story(scene);
+  const old = [...scene.at("a").log].slice(0, 5);
+  scene.replaceCluster(scene.state);
+  scene.at("a").kill();
+  scene.at("a").log = old;
+  scene.at("a").setBack();
+  scene.host("b-1").powerOff();
+  scene.resume();
+  story.isPaged("gate");
+});
+
+scenario("a read-only database that accepts the client check pages without a leader", (seed) => {
+  const scene = new DataScene(seed, "none", { ...SHAPE, client: true }).settlesAt("a");
+  const story = new Story(scene);
+  for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
+  scene.at("a").ailments.add("refusing");
+  story.isPagedSoon("database");
+  scene.at("a").ailments.delete("refusing");
+  story.recovers();
+});
+
+scenario("a last witness that hears no agent neither says served nor pages", (seed) => {
+  const scene = new Scene(seed, { ...SHAPE, client: true }).begin();
+  const story = new Story(scene);
+  for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
+  scene.apart("a-1", "b-1");
+  story.isUnknown("served");
+});
