@@ -133,7 +133,7 @@ export class ClientStatuses {
   #beginning(evidence: Evidence): Omit<ClientsCommand, "kind" | "group"> | undefined {
     const { group, failure } = evidence;
     const { state, monoMs } = this.#context;
-    const byCheck = this.#observer.restarts.isRestarting(group) ? undefined : this.#majority(group, "down");
+    const byCheck = this.#isRestarting(group, evidence.state) ? undefined : this.#majority(group, "down");
     if (failure === undefined || !(byCheck !== undefined || this.#hasLasted(evidence))) return byCheck;
     const cause = causeOf(failure, evidence.state);
     if (cause.part !== undefined && logVersionOf(state) < SERVICE_PARTS_VERSION) return byCheck;
@@ -241,12 +241,18 @@ export class ClientStatuses {
     const { config, groups } = this.#context.state;
     const [group, state] = [config === null ? undefined : findGroup(config, id), lookup(groups, id)];
     if (group === undefined || state === undefined) return undefined;
-    const parts = this.parts.of(group, state, this.#hasLeader);
+    const parts = [...this.parts.of(group, state, this.#hasLeader), ...this.#otherGate(group, state)];
     const checked = this.#votes.of(id, this.#isAlone);
     // A site's check may be wrong, or stricter than its clients, so a passing `client` check leaves the matter open.
     const isContradicted = (one: PartEvidence): boolean => one.part === "site" && checked?.state === "served";
     const failure = parts.find((one) => one.state === "fails" && !isContradicted(one));
     return { group, state, parts, failure, checked };
+  }
+
+  /** After a restore, the names may lead to a shut gate that the `client` check passes through. */
+  #otherGate({ fence }: GroupConfig, state: GroupState): readonly PartEvidence[] {
+    const text = fence.kind === "agent" ? this.#observer.preflights.whyNamesDiffer(state) : undefined;
+    return text === undefined ? [] : [{ part: "gate", state: "unknown", text }];
   }
 
   #hasLasted(evidence: Evidence, moreMs = 0): boolean {
@@ -272,7 +278,12 @@ export class ClientStatuses {
       if (Math.min(failingMs, movingMs) < PLANNED_MS) return plan.kind === "initial" ? "start" : "move";
     }
     const isStopped = failure?.part === "gate" && !this.#hasLeader;
-    return !isStopped && this.#observer.restarts.isRestarting(group) ? "restart" : undefined;
+    return !isStopped && this.#isRestarting(group, state) ? "restart" : undefined;
+  }
+
+  /** A restore, a takeover and a leave hold the group too, but nobody has asked for that to restart a database. */
+  #isRestarting(group: GroupConfig, { ticket, leave }: GroupState): boolean {
+    return ticket.unconfirmed !== true && leave === undefined && this.#observer.restarts.isRestarting(group);
   }
 
   get #hasLeader(): boolean {

@@ -58,9 +58,11 @@ export class OutageTimers {
   }
 
   /** `moreMs`: beyond the usual time. */
-  hasLasted(group: string, { isStorage }: PartEvidence, moreMs = 0): boolean {
+  hasLasted(group: string, { isStorage, forMs = 0 }: PartEvidence, moreMs = 0): boolean {
     const timer = this.#timers.get(group);
     if (timer === undefined || timer.seenMs - timer.quietMs < SETTLE_MS + moreMs) return false;
-    return timer.failedMs >= LASTING_MS[isStorage ? "storage" : "other"] + moreMs;
+    // Another part may have failed for the rest of the timer's time.
+    if (isStorage && forMs >= LASTING_MS.storage + moreMs) return true;
+    return timer.failedMs >= LASTING_MS.other + moreMs;
   }
 }

@@ -158,6 +158,13 @@ export class PreflightSchedule {
     for (const id of this.#schedules.keys()) this.#detector.touch(id);
   }
 
+  /** What its last check found, if the group's names do not lead to the site that they were last pointed to. */
+  whyNamesDiffer({ id, lastEpoch }: GroupState): string | undefined {
+    const found = this.#schedules.get(id)?.found;
+    if (found?.epoch !== lastEpoch) return undefined;
+    return found.faults.find(({ code }) => code === "names_differ")?.message;
+  }
+
   /** The group's entry in the view: one report, or none if there is nothing to report. */
   reportsOf(id: string): readonly Preflight[] {
     this.#follow();
