@@ -23,11 +23,13 @@ export function playLongOutage(scene: Scene): void {
       .slice(1)
       .map(({ id }) => play.inflict({ atMs: 0, kind: "crash", witness: id }));
   const maybeLoseLeader = (): Undo[] => (dice.chance(0.5) ? loseLeader() : []);
-  const causes: (() => Undo[])[] = [() => [...loseLeader(), ...cutOffPrimary(scene, primary)]];
+  const causes: (() => Undo[])[] = [
+    () => [...loseLeader(), ...cutOffPrimary(scene, primary)],
+    () => [...maybeLoseLeader(), ...hosts.all.map(powerOff), ...silenceSites(scene)],
+  ];
   if (hosts.all.length > 0)
     causes.push(
       () => [...loseLeader(), ...standbys.map(powerOff)],
-      () => [...maybeLoseLeader(), ...hosts.all.map(powerOff)],
       () => [...maybeLoseLeader(), ...breakGates(scene)],
     );
   if (hosts.hasData) causes.push(() => [...maybeLoseLeader(), ...makeReadOnly(scene)]);
@@ -48,6 +50,13 @@ function powerOff(host: Host): Undo {
 /** The failsafe keeps it serving. */
 function cutOffPrimary({ play }: Scene, site = ""): Undo[] {
   return [play.inflict({ atMs: 0, kind: "site_apart", site, isHeard: false })];
+}
+
+/** A site's checks do not depend on its simulated hosts. */
+function silenceSites({ world, play }: Scene): Undo[] {
+  return world.options.config.sites.map(({ id }) =>
+    play.inflict({ atMs: 0, kind: "service", target: `${GROUP}/${id}/web`, state: "silent" }),
+  );
 }
 
 function breakGates({ hosts, play }: Scene): Undo[] {

@@ -1,12 +1,13 @@
 /**
- * "NOT SERVED" is true, and is said (S7). Compares it with the probe results that the witnesses were given:
+ * What is said about the `client` check is true, and is said (S7); served.ts covers the other causes of "NOT SERVED".
+ * Compares it with the probe results that the witnesses were given:
  *
  * - The log says so only after lasting failures at a majority; a witness says so itself only after its own, and only
  *   without a leader.
  * - A lasting failure is reported with and without a leader, and so is its end.
  * - The results never reach the records from which verdicts are made, and their failure starts no failover.
  */
-import { clientKey, isClientKey } from "../../src/core/model/clients.js";
+import { blamedPart, clientKey, isClientKey } from "../../src/core/model/clients.js";
 import { cacheSeconds, majority } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import type { Input } from "../../src/core/witness/contract.js";
@@ -112,8 +113,7 @@ export class ClientChecks {
       const key = clientKey(id);
       const isRecorded = Object.values(state.witnesses).some(({ observations }) => key in observations);
       check(!isRecorded, INERT, () => `${key} is among the observations in the log`);
-      // data-writes.ts checks what is said about databases.
-      if (notServed === undefined || notServed.witnesses.length === 0) continue;
+      if (notServed === undefined || blamedPart(notServed) !== undefined) continue;
       const truthful = notServed.witnesses.filter((one) => this.#lasted.has(`${one} ${key}`));
       check(
         truthful.length >= Math.max(needed, notServed.witnesses.length),
@@ -127,9 +127,9 @@ export class ClientChecks {
     const { id, witness, clock } = process;
     for (const { group, text } of alarm.groups ?? []) {
       if (group === GROUP && receiver.id === "chat") this.#said.set(id, alarm.event);
-      if (alarm.event === "served") continue;
+      if (alarm.event === "served" || !text.includes("the client check fails")) continue;
       check(
-        this.#lasted.has(`${id} ${clientKey(group)}`) || !text.includes("the client check fails"),
+        this.#lasted.has(`${id} ${clientKey(group)}`),
         TRUE,
         () => `${id} calls ${group} not served too soon`,
       );

@@ -6,14 +6,13 @@ import type { World } from "../world.js";
 
 /** The least that a failure must last, allowing for fast clocks. Unit: ms. */
 const LASTING_MS = 1500;
+const LONG_MS = 9000;
 
 export function watchWrites(world: World, hosts: Hosts, group: string): void {
   const failingSinceMs = new Map<Database, number>();
   /** The sites at which a failure has lasted, and those whose disk has been full. */
   const [lasted, full] = [new Set<string>(), new Set<string>()];
   const readOnlySinceMs = new Map<Database, number>();
-  /** The sites that have been read-only for long. That is a failure only where the log names no source. */
-  const readOnly = new Set<string>();
   const { onStep } = hosts;
   hosts.onStep = (host, input, effects) => {
     onStep(host, input, effects);
@@ -24,7 +23,7 @@ export function watchWrites(world: World, hosts: Hosts, group: string): void {
       if (role === "primary") readOnlySinceMs.delete(database);
       else if (!readOnlySinceMs.has(database)) readOnlySinceMs.set(database, world.agenda.nowMs);
       if (world.agenda.nowMs - (readOnlySinceMs.get(database) ?? Infinity) >= LASTING_MS)
-        readOnly.add(host.site);
+        lasted.add(host.site);
       const sinceMs = failingSinceMs.get(database) ?? world.agenda.nowMs;
       if (world.agenda.nowMs - sinceMs >= LASTING_MS) lasted.add(host.site);
       const isWaiting = database.awaitsStandby || database.waitsFor.length > 0;
@@ -46,9 +45,11 @@ export function watchWrites(world: World, hosts: Hosts, group: string): void {
   };
   world.watch({
     onState: ({ witness }) => {
-      const { notServed, source } = witness?.state.groups[group] ?? {};
+      const { notServed } = witness?.state.groups[group] ?? {};
       const site = notServed?.database;
-      if (site !== undefined && source === undefined && readOnly.has(site)) lasted.add(site);
+      // The database may be the last of several causes of a long outage, which served.ts judges.
+      const ageMs = (witness?.state.clusterTimeMs ?? 0) - (notServed?.sinceMs ?? 0);
+      if (site !== undefined && ageMs >= LONG_MS) lasted.add(site);
       if (site !== undefined && !lasted.has(site))
         throw new Violation("S7 NotServedIsTrue", `the database at ${site} is blamed, but has taken writes`);
     },

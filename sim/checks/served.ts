@@ -4,7 +4,7 @@
  *
  * - Once a gate or a database has refused the client for 8 s, no witness says "served".
  * - A witness that has known of that for 15 s says "not served", and after 35 s in which it could send, somebody has
- *   paged. It knows while each agent of the site either reports to it, or is down while the witness has a leader.
+ *   paged. It knows while the site's agents report to it, or while it has a leader and a majority fails the site's check.
  *   A planned move or a first start adds 30 s, and a database that is stopped under a hold 5 minutes.
  * - Once a witness has had 15 s of good news about a served client, it neither says nor pages "not served", until the
  *   client fails, its own client check does, or a majority loses the site.
@@ -14,7 +14,7 @@
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { ClientStatus } from "../../src/core/model/clients.js";
-import { type GroupConfig, majority } from "../../src/core/model/config.js";
+import { type GroupConfig, majority, targetKey } from "../../src/core/model/config.js";
 import { agentsAt } from "../../src/core/model/lease.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import type { Effect, Input } from "../../src/core/witness/contract.js";
@@ -22,7 +22,7 @@ import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import { type Visit, visit } from "../world/outside-client.js";
 import { leads, type Process, type World } from "../world.js";
-import { Senses } from "./witness-senses.js";
+import { neededAt, Senses } from "./witness-senses.js";
 
 const SERVED_IS_TRUE = "S7 ServedIsTrue";
 const SERVED_IS_TOLD = "S7 ServedIsTold";
@@ -115,15 +115,20 @@ export class ServedCheck {
     const { site, result } = seen;
     const counted = (ms: number, goesOn: boolean): number => (goesOn ? ms + stepMs : 0);
 
-    const isRefused = site !== null && isWatched(group, seen) && !this.#isDelayed(process, site);
+    const isRefused = site !== null && isWatched(group, seen) && !this.#isMisled(senses, group, site);
     past.refusedMs = counted(past.refusedMs, isRefused);
-    past.knownMs = counted(past.knownMs, isRefused && this.#knows(senses, group, site));
+    const isKnown =
+      site !== null &&
+      result !== "served" &&
+      (state.routed?.site ?? site) === site &&
+      ((isRefused && hearsAgents(senses, group, site)) || isSeenDown(senses, all, group, site));
+    past.knownMs = counted(past.knownMs, isKnown);
     past.sendableMs = counted(past.sendableMs, past.knownMs > 0 && this.#canSend(process));
-    past.quietMs = isRefused ? Math.max(past.quietMs, this.#quietMs(state, seen)) : 0;
+    past.quietMs = result !== "served" ? Math.max(past.quietMs, this.#quietMs(state, seen)) : 0;
 
     const isServed = site !== null && result === "served";
     const hasGoodNews = ({ senses: one }: Listener): boolean =>
-      isServed && one.hearsAll(group, site) && !one.failsSiteCheck(group, site);
+      isServed && one.hearsAll(group, site) && one.passesSiteChecks(group, site);
     const isDoubted =
       senses.failsClientCheck(group) ||
       all.filter((one) => !hasGoodNews(one)).length >= majority(process.witness?.config ?? process.config);
@@ -133,7 +138,7 @@ export class ServedCheck {
       hasGoodNews(one) && !one.senses.failsClientCheck(group) && one.senses.hasLeader;
     past.calmMs = counted(past.calmMs, state.plan?.status !== "running" && all.every(isCalm));
 
-    const isDue = past.refusedMs > BOUND_MS.served || !past.hasGrounds;
+    const isDue = past.refusedMs > BOUND_MS.served || past.knownMs > BOUND_MS.word || !past.hasGrounds;
     if (!isDue || this.#world.agenda.nowMs - past.askedAtMs < EVERY_MS.word) return;
     past.askedAtMs = this.#world.agenda.nowMs;
     this.#compare(process, group, state, past, seen);
@@ -143,7 +148,7 @@ export class ServedCheck {
     const word = wordOf(process, group.id);
     const wrong = (promise: string, what: string): Violation =>
       new Violation(promise, `${process.id} ${what}; it says of ${group.id}: ${JSON.stringify(word)}`);
-    const refusal = `that the ${seen.result} at ${seen.site} refuses the client`;
+    const refusal = `that the client fails at ${seen.site} (${seen.result})`;
     if (word?.state === "served" && past.refusedMs > BOUND_MS.served)
       throw wrong(SERVED_IS_TRUE, `has missed for ${Math.round(past.refusedMs)} ms ${refusal}`);
     if (word?.state !== "not_served" && past.knownMs > BOUND_MS.word + past.quietMs)
@@ -159,25 +164,17 @@ export class ServedCheck {
       throw wrong(SERVED_IS_TOLD, `has seen a calm cluster for ${Math.round(past.calmMs)} ms`);
   }
 
-  #knows(senses: Senses, group: GroupConfig, site: SiteId): boolean {
-    const isDown = (agent: string): boolean =>
-      this.#hosts.all.every((host) => host.agent !== agent || !host.isResponsive);
-    const agents = agentsAt(group, site);
-    return (
-      agents.length > 0 &&
-      agents.every((agent) => senses.hears(agent, group.id) || (senses.hasLeader && isDown(agent)))
-    );
+  /** A report that was held up looks new when it arrives, and only the name server knows that a name has changed. */
+  #isMisled(senses: Senses, group: GroupConfig, site: SiteId): boolean {
+    const { id, witness } = senses.process;
+    const routed = witness?.state.groups[group.id]?.routed?.site ?? site;
+    return this.#world.network.isClogged(`site ${site}`, id) || (routed !== site && !senses.readsName(group));
   }
 
-  /** A report that was held up looks new when it arrives. */
-  #isDelayed({ id }: Process, site: SiteId): boolean {
-    return this.#world.network.isClogged(`site ${site}`, id);
-  }
-
-  #quietMs({ plan, mode, leave }: GroupState, { site, result }: Visit): number {
-    const isHeld = mode === "hold" && leave === undefined;
-    const database = this.#hosts.databases("shop").find((one) => one.site === site);
-    if (result === "database" && isHeld && !(database?.state === "primary" && database.isAnswering))
+  #quietMs({ id, plan, mode, leave, ticket }: GroupState, { site }: Visit): number {
+    const isHeld = mode === "hold" && leave === undefined && ticket.unconfirmed !== true;
+    const database = this.#hosts.databases(id).find((one) => one.site === site);
+    if (isHeld && database !== undefined && !(database.state === "primary" && database.isAnswering))
       return BOUND_MS.heldRestart;
     const isPlanned = plan === null || (plan.kind !== "failover" && plan.status === "running");
     return isPlanned ? BOUND_MS.plannedMove : 0;
@@ -223,6 +220,21 @@ export class ServedCheck {
 /** The configuration puts what refuses the client in Pointsman's hands. */
 function isWatched({ fence, data }: GroupConfig, { result }: Visit): boolean {
   return result === "gate" ? fence.kind === "agent" : result === "database" && data !== undefined;
+}
+
+function hearsAgents(senses: Senses, group: GroupConfig, site: SiteId): boolean {
+  return agentsAt(group, site).length > 0 && senses.hearsAll(group, site);
+}
+
+/** A majority that has a leader fails the same check of the site, and no `client` check contradicts it. */
+function isSeenDown(own: Senses, all: readonly Listener[], group: GroupConfig, site: SiteId): boolean {
+  const joined = all.map(({ senses }) => senses).filter(({ hasLeader }) => hasLeader);
+  if (!own.hasLeader || (group.client !== undefined && !joined.every((one) => one.failsClientCheck(group))))
+    return false;
+  const needed = majority(own.process.witness?.config ?? own.process.config);
+  return neededAt(group, site).some(
+    ({ id }) => joined.filter((one) => one.seesDown(targetKey(group.id, site, id))).length >= needed,
+  );
 }
 
 function wordOf({ witness }: Process, group: string): ClientStatus | undefined {

@@ -1,9 +1,17 @@
 /** What one process of a witness can know about a site, judged by its inputs and never by its conclusions. */
-import type { SiteId } from "../../src/core/base/ids.js";
+import { type Epoch, epoch, type SiteId } from "../../src/core/base/ids.js";
 import { clientKey } from "../../src/core/model/clients.js";
-import { type GroupConfig, targetKey } from "../../src/core/model/config.js";
+import {
+  type GroupConfig,
+  isRequiredOfPrimary,
+  type TargetConfig,
+  type TargetKey,
+  targetKey,
+} from "../../src/core/model/config.js";
 import { agentsAt } from "../../src/core/model/lease.js";
+import type { ProbeResult } from "../../src/core/model/observation.js";
 import type { Input } from "../../src/core/witness/contract.js";
+import { preflightFaults } from "../world/preflight.js";
 import type { Process, World } from "../world.js";
 
 /** A sender that has been silent for longer is not heard. Unit: ms. */
@@ -15,8 +23,10 @@ export class Senses {
   readonly #world: World;
   /** By agent and group. */
   readonly #reportedAtMs = new Map<string, number>();
-  /** By check: whether its last probe passed. */
-  readonly #passes = new Map<string, boolean>();
+  /** By check. */
+  readonly #results = new Map<string, ProbeResult["kind"]>();
+  /** By name. */
+  readonly #beatAtMs = new Map<string, number>();
 
   constructor(world: World, process: Process) {
     this.#world = world;
@@ -25,7 +35,8 @@ export class Senses {
   }
 
   onInput(input: Input): void {
-    if (input.kind === "probed") this.#passes.set(input.target, input.result.kind === "ok");
+    if (input.kind === "probed") this.#results.set(input.target, input.result.kind);
+    if (input.kind === "beat") this.#beatAtMs.set(input.name, this.#world.agenda.nowMs);
     if (input.kind !== "agent_report") return;
     for (const { group } of input.report.groups)
       this.#reportedAtMs.set(`${input.report.agent} ${group}`, this.#world.agenda.nowMs);
@@ -46,13 +57,35 @@ export class Senses {
   }
 
   failsClientCheck({ id, client }: GroupConfig): boolean {
-    return client !== undefined && this.#passes.get(clientKey(id)) !== true;
+    return client !== undefined && this.#results.get(clientKey(id)) !== "ok";
   }
 
-  failsSiteCheck({ id, sites }: GroupConfig, site: SiteId): boolean {
-    const targets = sites.find((at) => at.site === site)?.targets ?? [];
-    return targets.some(
-      (one) => (one.required || one.atPrimary) && this.#passes.get(targetKey(id, site, one.id)) === false,
+  passesSiteChecks(group: GroupConfig, site: SiteId): boolean {
+    return neededAt(group, site).every(({ id, probe }) =>
+      probe.kind === "heartbeat"
+        ? this.#world.agenda.nowMs - (this.#beatAtMs.get(probe.name) ?? -Infinity) < SILENT_MS
+        : this.#results.get(targetKey(group.id, site, id)) === "ok",
     );
   }
+
+  /** Its last probe of that target was refused, or got no answer. */
+  seesDown(target: TargetKey): boolean {
+    const result = this.#results.get(target);
+    return result === "definite" || result === "ambiguous";
+  }
+
+  /** Its preflight check can tell where the group's name points. */
+  readsName(group: GroupConfig): boolean {
+    const faults = preflightFaults(this.#world, this.process.id, { group, epoch: this.#lastEpoch(group) });
+    return faults.every(({ step, stops }) => step !== "route" || stops === "nobody");
+  }
+
+  #lastEpoch({ id }: GroupConfig): Epoch {
+    return this.process.witness?.state.groups[id]?.lastEpoch ?? epoch(0);
+  }
+}
+
+/** The checks that a primary must pass. */
+export function neededAt({ sites }: GroupConfig, site: SiteId): readonly TargetConfig[] {
+  return sites.find((at) => at.site === site)?.targets.filter(isRequiredOfPrimary) ?? [];
 }

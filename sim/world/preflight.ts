@@ -5,12 +5,14 @@ import type { Effect } from "../../src/core/witness/contract.js";
 import type { Network } from "./network.js";
 import { NAMES, type Outside } from "./outside.js";
 
+type Preflight = Extract<Effect, { kind: "preflight" }>;
+
 const HOOKS = ["drain", "fence", "promote"] as const;
 
 export function preflightFaults(
   { outside, network }: { readonly outside: Outside; readonly network: Network },
   witness: string,
-  { group, epoch }: Pick<Extract<Effect, { kind: "preflight" }>, "group" | "epoch">,
+  { group, epoch, routed }: Pick<Preflight, "group" | "epoch"> & Partial<Preflight>,
 ): readonly Fault[] {
   const fault = (step: StepName, stops: Fault["stops"], code: string, message: string): Fault[] => [
     { step, site: null, stops, code, message },
@@ -26,8 +28,11 @@ export function preflightFaults(
     if (state !== null)
       return fault("route", "this_witness", "dns_malformed", "the name server's answers are unusable");
     const isForeign = outside.edited.has(group.id) || (outside.name(group.id)?.epoch ?? 0) > epoch;
-    return isForeign
-      ? fault("route", "any_witness", "foreign_change", "somebody else has changed the name")
+    if (isForeign)
+      return fault("route", "any_witness", "foreign_change", "somebody else has changed the name");
+    const site = outside.name(group.id)?.site;
+    return routed && site !== undefined && site !== routed.site
+      ? fault("route", "nobody", "names_differ", `the name points to ${site}`)
       : [];
   };
   // Every hook here has a rehearsal of its own.

@@ -106,6 +106,7 @@ for (const [what, serving] of Object.entries(SERVICES)) {
     scene.insist({ kind: "leave", groups, off: [], by: "ann" });
     scene.serves("a");
     scene.host("a-1").powerOff();
+    scene.world.outside.set("shop/a/web", "silent");
     story.isPagedSoon("gate");
   });
 
