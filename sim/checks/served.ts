@@ -3,11 +3,11 @@
  * client outside the gates' allow lists (world/outside-client.ts).
  *
  * - Once a gate or a database has refused the client for 8 s, no witness says "served".
- * - A witness that has known of that for 15 s says "not served", and after 35 s in which it could send, somebody has
- *   paged. It knows while the site's agents report to it, or while it has a leader and a majority fails the site's check.
- *   A planned move or a first start adds 30 s, and a database that is stopped under a hold 5 minutes.
- * - Once a witness has had 15 s of good news about a served client, it neither says nor pages "not served", until the
- *   client fails, its own client check does, or a majority loses the site.
+ * - A witness *knows* of an outage while the site's agents report to it, or while it has a leader and a majority's
+ *   probes of the site fail. After 15 s of the first, or 25 s of either, it says "not served". After 35 s in which it
+ *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
+ * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
+ *   fails, its own client check does, or a majority loses the site.
  * - If all witnesses have had good news and a leader for 15 s, each says "served".
  *
  * The bounds count by the slowest witness's clock, and anew for a witness that was paused or restarted.
@@ -34,6 +34,7 @@ const BOUND_MS = {
   served: 8000,
   word: 15_000,
   page: 35_000,
+  detection: 10_000,
   plannedMove: 30_000,
   heldRestart: 300_000,
 } as const;
@@ -48,6 +49,8 @@ const RECEIVER = "chat";
 class Experience {
   refusedMs = 0;
   knownMs = 0;
+  /** The part of `knownMs` in which the agents told it. */
+  reportedMs = 0;
   /** The part of `knownMs` in which a message could be sent. */
   sendableMs = 0;
   /** The quiet period that applies to the current outage. */
@@ -68,7 +71,7 @@ export class ServedCheck {
   readonly #world: World;
   readonly #hosts: Hosts;
   readonly #listeners = new Map<Process, Listener>();
-  /** The groups that were last reported as not served: by the log, or by the alarm of the witness named first. */
+  /** The groups of which the last message to `RECEIVER`, from the log or from any witness, said "not served". */
   readonly #paged = new Set<string>();
   #visitedAtMs = 0;
 
@@ -117,11 +120,10 @@ export class ServedCheck {
 
     const isRefused = site !== null && isWatched(group, seen) && !this.#isMisled(senses, group, site);
     past.refusedMs = counted(past.refusedMs, isRefused);
-    const isKnown =
-      site !== null &&
-      result !== "served" &&
-      (state.routed?.site ?? site) === site &&
-      ((isRefused && hearsAgents(senses, group, site)) || isSeenDown(senses, all, group, site));
+    const isAtPrimary = site !== null && result !== "served" && (state.routed?.site ?? site) === site;
+    const isReported = isAtPrimary && isRefused && hearsAgents(senses, group, site);
+    const isKnown = isReported || (isAtPrimary && isSeenDown(senses, all, group, site));
+    past.reportedMs = counted(past.reportedMs, isReported);
     past.knownMs = counted(past.knownMs, isKnown);
     past.sendableMs = counted(past.sendableMs, past.knownMs > 0 && this.#canSend(process));
     past.quietMs = result !== "served" ? Math.max(past.quietMs, this.#quietMs(state, seen)) : 0;
@@ -151,9 +153,10 @@ export class ServedCheck {
     const refusal = `that the client fails at ${seen.site} (${seen.result})`;
     if (word?.state === "served" && past.refusedMs > BOUND_MS.served)
       throw wrong(SERVED_IS_TRUE, `has missed for ${Math.round(past.refusedMs)} ms ${refusal}`);
-    if (word?.state !== "not_served" && past.knownMs > BOUND_MS.word + past.quietMs)
+    const certainMs = Math.max(past.reportedMs, past.knownMs - BOUND_MS.detection);
+    if (word?.state !== "not_served" && certainMs > BOUND_MS.word + past.quietMs)
       throw wrong(OUTAGE_IS_TOLD, `has known for ${Math.round(past.knownMs)} ms ${refusal}`);
-    if (past.sendableMs > BOUND_MS.page + past.quietMs && !this.#isPaged(group.id))
+    if (past.sendableMs > BOUND_MS.page + past.quietMs && !this.#paged.has(group.id))
       throw wrong(OUTAGE_IS_TOLD, `has known for ${Math.round(past.knownMs)} ms ${refusal}, but no page`);
     // What the log says is judged at the leader, since a follower's copy may be old.
     const isFromLog = state.notServed !== undefined && !(leads(process) && !this.#hasAnyGrounds(group.id));
@@ -193,10 +196,6 @@ export class ServedCheck {
 
   #hasAnyGrounds(group: string): boolean {
     return [...this.#listeners.values()].some(({ groups }) => groups.get(group)?.hasGrounds !== false);
-  }
-
-  #isPaged(group: string): boolean {
-    return this.#paged.has(group);
   }
 
   #onEffect(process: Process, effect: Effect): void {

@@ -30,6 +30,7 @@ import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
 import { REMOVED_GROUPS } from "./catalogue/removed-groups.js";
 import { REPLICATION } from "./catalogue/replication.js";
+import { SERVED } from "./catalogue/served.js";
 import { SERVICES } from "./catalogue/services.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
@@ -75,6 +76,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CONFIG,
   ...NOTIFICATIONS,
   ...PRESENT,
+  ...SERVED,
   ...TOGETHER,
   ...CONFIRMATION,
   ...HEARTBEATS_AND_WEIGHTS,

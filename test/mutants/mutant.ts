@@ -71,6 +71,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   R: "Tokens and revoked certificates",
   K: "Changes of the configuration while the cluster runs",
   N: "Notifications",
+  NS: "Whether clients are served",
   M: "Groups that move together, windows and maintenance",
   Q: "Quick confirmation of failures",
   V: "Heartbeats, degraded sites, and processes that agents watch",

@@ -52,7 +52,8 @@ class Story {
   isPagedSoon(cause: Visit["result"]): void {
     const { world } = this.#scene;
     const fromMs = world.agenda.nowMs;
-    world.runUntil(() => this.#pages.length > 0, LONG_OUTAGE_MS);
+    const before = this.#pages.length;
+    world.runUntil(() => this.#pages.includes("not_served", before), LONG_OUTAGE_MS);
     const tookMs = world.agenda.nowMs - fromMs;
     world.run(LONG_OUTAGE_MS - tookMs);
     this.#expect(cause, "not_served");
@@ -143,10 +144,38 @@ scenario("a read-only database that accepts the client check pages without a lea
   story.recovers();
 });
 
+scenario("a group is not called served while its names lead to a shut gate after a restore", (seed) => {
+  const scene = new Scene(seed, { ...SHAPE, client: true }).begin();
+  const story = new Story(scene);
+  const backup = scene.state;
+  scene.switchover("b");
+  scene.movesTo("b");
+  scene.replaceCluster(backup);
+  scene.resume();
+  scene.untilOpen("a", CALM_MS);
+  story.isUnknown("gate");
+});
+
+scenario("an outage right after the first pages again, although the first alarm was never ended", (seed) => {
+  const scene = new Scene(seed, { ...SHAPE, failsafe: "off" }).begin();
+  const { world } = scene;
+  const story = new Story(scene);
+  const others = ["w-b", "w-c"].map((id) => world.process(id));
+  for (const process of others) world.crash(process);
+  story.isPagedSoon("gate");
+  for (const process of others) world.start(process);
+  scene.untilOpen("a", CALM_MS);
+  world.run(600);
+  for (const process of others) world.crash(process);
+  story.isPagedSoon("gate");
+});
+
 scenario("a last witness that hears no agent neither says served nor pages", (seed) => {
   const scene = new Scene(seed, { ...SHAPE, client: true }).begin();
   const story = new Story(scene);
   for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
   scene.apart("a-1", "b-1");
   story.isUnknown("served");
+  scene.host("b-1").powerOff();
+  story.isUnknown("gate");
 });

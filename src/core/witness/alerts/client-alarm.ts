@@ -30,6 +30,8 @@ const GROUPS_MAX = 200;
 interface DeliveryState {
   /** The groups whose alarm may have arrived, and whose end has not. True: the alarm is known to stand there. */
   readonly open: Map<string, boolean>;
+  /** By group: when its last alarm was tried. */
+  readonly raisedAtMonoMs: Map<string, number>;
   /** By group: when its last alarm ended, if the receiver has heard that. Unit: ms since 1970. */
   readonly endedAtWallMs: Map<string, number>;
   readonly incidents: AlarmIncidents;
@@ -55,7 +57,8 @@ export class ClientAlarm {
     const { state, monoMs } = this.#context;
     if (state.config?.notify === undefined || monoMs - this.#lookedAtMonoMs < LOOK_EVERY_MS) return;
     this.#lookedAtMonoMs = monoMs;
-    const unserved = self.isMember ? this.#statuses.unservedHere() : [];
+    const ids = self.isMember ? this.#statuses.unservedHere() : [];
+    const unserved = new Map(ids.map((id) => [id, monoMs - (this.#statuses.of(id)?.forMs ?? 0)]));
     for (const receiver of state.config.notify) this.#serve(state.config.cluster, receiver, unserved);
   }
 
@@ -85,19 +88,24 @@ export class ClientAlarm {
     return hasEnded || deliveries?.open.get(subject) === true;
   }
 
-  #serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
+  /** `unserved`: by group, when its outage began. */
+  #serve(cluster: string, receiver: ReceiverConfig, unserved: ReadonlyMap<string, number>): void {
     const context = this.#context;
     const deliveries: DeliveryState = this.#deliveries.get(receiver.id) ?? {
       open: new Map(),
+      raisedAtMonoMs: new Map(),
       endedAtWallMs: new Map(),
       incidents: new AlarmIncidents(),
       refilledAtMonoMs: 0,
       last: null,
     };
     this.#deliveries.set(receiver.id, deliveries);
-    const { open, last } = deliveries;
+    const { open, raisedAtMonoMs, last } = deliveries;
     if (last?.retryAtMonoMs === null) return;
-    const raised = unserved.filter((id) => open.get(id) !== true && wants(receiver, id));
+    // Another witness may have reported the end of the earlier outage, before this one could.
+    for (const [id, sinceMonoMs] of unserved)
+      if (open.has(id) && sinceMonoMs > (raisedAtMonoMs.get(id) ?? sinceMonoMs)) open.set(id, false);
+    const raised = [...unserved.keys()].filter((id) => open.get(id) !== true && wants(receiver, id));
     // The log would not open an incident again that it believes to be open.
     const logged = context.state.notifications?.outboxes.find((one) => one.receiver === receiver.id)?.open;
     const isOver = (id: string): boolean =>
@@ -121,6 +129,7 @@ export class ClientAlarm {
           attempt: 1,
         };
     for (const id of ids) open.set(id, false);
+    for (const id of raised.length > 0 ? ids : []) raisedAtMonoMs.set(id, context.monoMs);
     deliveries.last = { ...next, retryAtMonoMs: null };
     context.emit({ kind: "alarm", cluster, receiver, ...next, dashboard: dashboardUrl(context) });
   }

@@ -1,0 +1,81 @@
+/** Family NS: whether clients are served. Each names the scenario that catches it. */
+import { type Edit, type Mutant, witness } from "../mutant.js";
+
+function bug(id: string, what: string, breaks: string, name: string, ...edits: Edit[]): Mutant {
+  const scenario = { file: "sim/served", name };
+  return { id, what, from: "own", breaks, needs: "client", scenario, edits };
+}
+
+export const SERVED: readonly Mutant[] = [
+  bug(
+    "NS1",
+    "a passing client check means served",
+    "S7 ServedIsTrue",
+    "the standby and the tie-breaker are off",
+    witness(
+      "status/client-status",
+      "const isLocal = this.#isAlone;",
+      'if (checked?.state === "served") return checked; const isLocal = this.#isAlone;',
+    ),
+  ),
+  bug(
+    "NS2",
+    "an agent's last report counts for ever",
+    "S7 ServedIsTrue",
+    "neither says served nor pages",
+    witness("status/service-parts", "monoMs - heard.atMonoMs <= leaseMs", "true"),
+  ),
+  bug(
+    "NS3",
+    "a database that accepts connections counts as writable",
+    "S7 ServedIsTrue",
+    "a read-only database",
+    witness("status/service-parts", 'writes.state === "writable"', "true"),
+  ),
+  bug(
+    "NS4",
+    "a gate of which nothing is known counts as shut",
+    "S7 NotServedIsTrue",
+    "neither says served nor pages",
+    witness(
+      "status/service-parts",
+      "claims.length < agents.length && !this.#haveLeasesExpired(place, agents)",
+      "false",
+    ),
+  ),
+  bug(
+    "NS5",
+    "an outage during a leave is expected",
+    "S7 NotServedIsTold",
+    "an unfinished leave",
+    witness("status/client-status", "const isFirst =", 'if (state.leave) return "move"; const isFirst ='),
+  ),
+  bug(
+    "NS6",
+    "the hold of a restore excuses a read-only database",
+    "S7 NotServedIsTold",
+    "that a restore has shut",
+    witness("status/client-status", "ticket.unconfirmed !== true && leave === undefined", "true"),
+  ),
+  bug(
+    "NS7",
+    "names that lead to another site do not matter",
+    "S7 ServedIsTrue",
+    "names lead to a shut gate",
+    witness("status/client-status", "this.#observer.preflights.whyNamesDiffer(state)", "undefined"),
+  ),
+  bug(
+    "NS8",
+    "an alarm that this witness has not ended covers the next outage too",
+    "S7 NotServedIsTold",
+    "right after the first",
+    witness("alerts/client-alarm", "sinceMonoMs > (raisedAtMonoMs.get(id) ?? sinceMonoMs)", "false"),
+  ),
+  bug(
+    "NS9",
+    "without a client check, a group is never called served",
+    "S7 ServedIsTold",
+    "with no client check",
+    witness("status/client-status", 'state: "served", check,', 'state: "unknown", check,'),
+  ),
+];
