@@ -36,6 +36,7 @@ import { LeaderAlarms } from "./checks/leader-alarm.js";
 import { watchLeave } from "./checks/leave.js";
 import { watchLiveService } from "./checks/live-service.js";
 import { watchLogs } from "./checks/logs.js";
+import { MoveOutages } from "./checks/move-outage.js";
 import { watchMoves } from "./checks/moves.js";
 import { watchNameServer } from "./checks/name-server.js";
 import { watchNewSite } from "./checks/new-site.js";
@@ -272,6 +273,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchPlans(world);
   watchNewSite(world);
   watchMoves(world);
+  new MoveOutages(world, hosts);
   watchTogether(world, plan.cluster);
   watchStaleViews(world);
   watchAlarms(world, hosts);

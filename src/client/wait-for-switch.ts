@@ -9,6 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Epoch } from "../core/base/ids.js";
 import { lossClause } from "../core/model/data-text.js";
+import { describeOutage } from "../core/model/move-outage.js";
 import type { AuditKind, Plan } from "../core/model/state.js";
 import { Deadline } from "../io/net/deadline.js";
 import type { AcceptedResponse } from "../protocol/admin/wire.js";
@@ -87,8 +88,8 @@ function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
   const reached = plan.status === "done";
   const took = plan.endedAtMs === null ? "" : ` in ${span(plan.endedAtMs - plan.startedAtMs)}`;
   const message = reached ? `all steps are done${took}` : (plan.endReason ?? `the plan ${plan.status}`);
-  const gap = plan.gapMs === undefined ? "" : `; no gate was open for ${span(plan.gapMs)}`;
-  return { reached, message: message + gap + lossClause(plan), plan, isHeld };
+  const outage = plan.outage === undefined ? "" : `; ${describeOutage(plan.outage)}`;
+  return { reached, message: message + outage + lossClause(plan), plan, isHeld };
 }
 
 async function pollPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Poll> {

@@ -2,22 +2,23 @@
 
 import type { GroupReport } from "../core/model/admin.js";
 import { isTakeover } from "../core/model/legacy-text.js";
-import { failedAtMs } from "../core/model/observation.js";
+import { describeOutage, type MoveOutage } from "../core/model/move-outage.js";
 import type { Plan } from "../core/model/state.js";
 import { briefLoss } from "./data.js";
-import { named, span } from "./words.js";
+import { named } from "./words.js";
 
 /** How long a move counts as recent. Unit: ms. */
 export const JUST_MOVED_MS = 600_000;
+
+/** With more groups, those that made the same move share the largest of their bounds. */
+const OWN_FIGURES_MAX = 4;
 
 export interface Outcome {
   readonly group: string;
   /** The move in words, such as "failed over to b". */
   readonly what: string;
-  /** How long the move took; null if it was only the last moment of a long outage. */
-  readonly tookMs: number | null;
-  /** What a failover's time counts from, so that nobody takes its last part for the whole outage. */
-  readonly after?: "the first failure" | "the decision";
+  /** Null: no bound is known. */
+  readonly outage: MoveOutage | null;
   /** The remark from `missingStandby`, if no standby is left. */
   readonly standby: string | null;
 }
@@ -39,22 +40,16 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   if (verb === undefined || !isUp || plan.from === plan.to) return null;
   const brief = briefLoss(plan.loss);
   const loss = brief === null ? "" : ` (${brief})`;
-  const outcome = (what: string, tookMs: number | null): Outcome => ({
+  const outcome = (what: string): Outcome => ({
     group: id,
     what: what + loss,
-    tookMs,
+    outage: plan.outage ?? null,
     standby: missingStandby(report),
   });
-  if (isTakeover(plan)) return outcome(`came back at ${plan.to} by a takeover`, null);
+  if (isTakeover(plan)) return outcome(`came back at ${plan.to} by a takeover`);
   // The site had the ticket last, so this failover only ends an earlier switch that failed.
-  if (plan.kind === "failover" && plan.from === null) return outcome(`resumed service at ${plan.to}`, null);
-  const moved = outcome(`${verb} ${plan.to}`, plan.endedAtMs - plan.startedAtMs);
-  if (plan.kind !== "failover") return moved;
-  const left = report.sites.find(({ site }) => site === plan.from);
-  const firstMs = left === undefined ? null : failedAtMs(left, nowMs);
-  return firstMs === null || firstMs > plan.startedAtMs
-    ? { ...moved, after: "the decision" }
-    : { ...moved, tookMs: plan.endedAtMs - firstMs, after: "the first failure" };
+  if (plan.kind === "failover" && plan.from === null) return outcome(`resumed service at ${plan.to}`);
+  return outcome(`${verb} ${plan.to}`);
 }
 
 /** "No standby until a returns", if all other sites are down; else null. */
@@ -64,23 +59,24 @@ export function missingStandby({ group, sites, data }: GroupReport): string | nu
   return `No standby until ${others.map(({ site }) => site).join(" or ")} ${data === undefined ? "returns" : "has rejoined"}`;
 }
 
-/** Formats moves as "shop moved to b in 1.4 s. No standby until a returns", without the last full stop. */
+/** Formats moves as "shop moved to b: up to 1.4 s without service. No standby until a returns". */
 export function formatOutcomes(outcomes: readonly Outcome[]): string {
-  const moves = [...new Set(outcomes.map(({ what }) => what))].map((what) => {
+  const moves = [...new Set(outcomes.map(({ what }) => what))].flatMap((what) => {
     const alike = outcomes.filter((one) => one.what === what);
-    return `${named(alike.map(({ group }) => group))} ${what}${formatTook(alike)}`;
+    const isShared = alike.length > OWN_FIGURES_MAX || alike.every(({ outage }) => outage === null);
+    return (isShared ? [alike] : alike.map((one) => [one])).map(
+      (some) => `${named(some.map(({ group }) => group))} ${what}${formatOutage(some)}`,
+    );
   });
   const standby = sharedStandby(outcomes);
   return moves.join("; ") + (standby === null ? "" : `. ${standby}`);
 }
 
-function formatTook(alike: readonly Outcome[]): string {
-  const times = alike.flatMap(({ tookMs }) => tookMs ?? []);
-  const [after, ...differing] = new Set(alike.map((one) => one.after));
-  if (times.length === 0 || differing.length > 0) return "";
-  const took = span(Math.max(...times));
-  if (after !== undefined) return ` within ${took} of ${after}`;
-  return ` ${alike.length === 1 ? "in" : "within"} ${took}`;
+function formatOutage(alike: readonly Outcome[]): string {
+  const known = alike.flatMap(({ outage }) => outage ?? []);
+  if (known.length < alike.length) return "";
+  const longest = known.reduce((found, one) => (one.upToMs > found.upToMs ? one : found));
+  return `: ${alike.length > 1 ? "each " : ""}${describeOutage(longest)}`;
 }
 
 /** The remark on a missing standby, if it is the same for all these moves. */

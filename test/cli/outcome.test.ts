@@ -10,7 +10,7 @@ test("a failover that worked does not read as a failure", async (context) => {
   primary.powerOff();
   world.run(10_000);
   const outcome =
-    /^shop failed over to b within [\d.]+ s of the first failure\. No standby until a returns\.(\n|$)/;
+    /^shop failed over to b: up to 3\d s without service, including 30 s for DNS caches\. No standby until a returns\.(\n|$)/;
   for (const text of [
     await printed("status"),
     page().overview.answer.headline,

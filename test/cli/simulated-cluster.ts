@@ -74,9 +74,9 @@ export async function cluster(
     return { state, present: witness.present(), cluster: { status, config, peers, version: "" }, now };
   });
   /** What the dashboard of w-b sends to the page of shop. */
-  const page = (): Required<Frame> & { readonly detail: GroupView } =>
+  const page = (epoch: number | null = null): Required<Frame> & { readonly detail: GroupView } =>
     JSON.parse(
-      `{${Buffer.from(renderer.frame().whole)},"detail":${renderer.detail({ group: "shop", epoch: null })}}`,
+      `{${Buffer.from(renderer.frame().whole)},"detail":${renderer.detail({ group: "shop", epoch })}}`,
     );
   return {
     world,

@@ -285,7 +285,7 @@ test("drain-site and back with 20 groups, one of which cannot move", async (t) =
       assert.equal(exit, 5);
       assert.match(
         stdout,
-        /^g9 cannot move: site b is down.*\n1\/17 g1: moved to b, [\d.]+ m?s without service\n/,
+        /^g9 cannot move: site b is down.*\n1\/17 g1: moved to b, up to [\d.]+ m?s without service\n/,
       );
       assert.equal(stdout.match(/^ +\w+ +a +b +[\d.]+ m?s +[\d.]+ m?s +moved$/gm)?.length, 19);
       assert.match(stdout, /19 of 20 groups moved away from a\. It is under maintenance, but NOT empty/);

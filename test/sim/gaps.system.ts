@@ -246,16 +246,16 @@ for (const shape of [{}, { agents: 2 }, { stopMs: 2000 }, { dataLoss: "none" }] 
     standby.start();
     world.run(5000);
     standby.setWallClock(-3_600_000);
-    assert.match(await printed("switchover shop --to b --wait"), /; no gate was open for \d/);
+    await printed("switchover shop --to b --wait");
     const move = JSON.parse(await printed("history shop --moves --limit 1 --json"));
     assertNear(move.gapMs, truth.shutMs, 60);
   });
 
-test("a drill shows the gap of both moves", async (context) => {
+test("a drill shows the time without service of both moves", async (context) => {
   // Without names, the drill waits for no TTL.
   const groups = documentOf({ ...SMALL_CLUSTER, agents: 1 }).groups.map((group) => ({ ...group, route: [] }));
   const { printed } = await cluster(context, {}, false, { groups });
-  assert.match(await printed("drill shop"), /no gate open +\d+ ms +\d+ ms\n/);
+  assert.match(await printed("drill shop"), /without service +up to \d+ ms +up to \d+ ms\n/);
 });
 
 test("a drill's client check measures an outage beyond the gates, and then slows down again", async (context) => {

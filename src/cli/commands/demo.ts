@@ -7,10 +7,9 @@
  */
 import { once } from "node:events";
 import type { Command } from "commander";
-import { readFailover, reworded } from "../../core/model/legacy-text.js";
+import { readFailover, readOutage, reworded } from "../../core/model/legacy-text.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { messageOf } from "../../runtime/failure.js";
-import { formatOutcomes } from "../../text/outcome.js";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
 import { Narrator } from "../demo/narrator.js";
@@ -179,9 +178,7 @@ function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): Audit
   const [group, from, to] = readFailover(decision?.message ?? "");
   if (record.kind !== "plan_done" || decision === undefined || group === undefined)
     return { ...record, message: reworded(record.message) };
-  const [what, standby] = [`failed over to ${to}`, `No standby until ${from} returns`];
-  return {
-    ...record,
-    message: `${formatOutcomes([{ group, what, standby, tookMs: record.atMs - decision.atMs, after: "the decision" }])}.`,
-  };
+  const outage = readOutage(record.message);
+  const outcome = `${group} failed over to ${to}${outage === undefined ? "" : `: ${outage}`}`;
+  return { ...record, message: `${outcome}. No standby until ${from} returns.` };
 }

@@ -6,6 +6,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeLoss } from "../../core/model/data-text.js";
 import { namesRequester, readObservation, reworded } from "../../core/model/legacy-text.js";
 import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
+import { describeOutage } from "../../core/model/move-outage.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
 import { HISTORY_LIMIT_MAX, type HistoryQuery, type Place } from "../../protocol/admin/requests.js";
@@ -126,7 +127,7 @@ export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
       ...(at === 0 ? [] : [""]),
       `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,
       `  because ${reason}`,
-      ...(move.gapMs === undefined ? [] : [`  no gate was open for ${span(move.gapMs)}`]),
+      ...(move.outage === undefined ? [] : [`  ${describeOutage(move.outage)}`]),
       ...(move.loss === undefined ? [] : [`  ${describeLoss(move.loss)}`]),
       ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
       ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),

@@ -9,10 +9,9 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { runningPlan } from "../../core/model/group.js";
-import { outageOf } from "../../core/model/move.js";
+import { describeOutage } from "../../core/model/move-outage.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { span } from "../../text/words.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { cannotMoveLine, type DrainedGroup, type DrainResult } from "../render/drain-site.js";
 import type { ChangeOptions } from "../request/options.js";
@@ -84,7 +83,8 @@ export async function drainSite(
     );
     for (const { group, problem, outageMs } of rows) {
       const words =
-        problem ?? `moved to ${unit.to}${outageMs === null ? "" : `, ${span(outageMs)} without service`}`;
+        problem ??
+        `moved to ${unit.to}${outageMs === null ? "" : `, ${describeOutage({ upToMs: outageMs })}`}`;
       say(`${at + 1}/${movable.length} ${group}: ${words}`);
     }
     groups.push(...rows);
@@ -264,7 +264,7 @@ async function measured(client: AdminClient, row: DrainedGroup, epochBefore: num
     const { moves = [], kept = true } = (await client.moves({ group: row.group }).catch(() => null)) ?? {};
     const last = moves.findLast(({ epoch, to }) => epoch > epochBefore && to === row.to);
     if (last !== undefined)
-      return { ...row, tookMs: last.endedAtMs - last.startedAtMs, outageMs: outageOf(last) };
+      return { ...row, tookMs: last.endedAtMs - last.startedAtMs, outageMs: last.outage?.upToMs ?? null };
     if (!kept) break;
   }
   return row;

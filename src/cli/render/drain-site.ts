@@ -1,5 +1,6 @@
 /** The report of `pointsman drain-site`. */
 
+import { formatBound } from "../../core/model/move-outage.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { plural, span } from "../../text/words.js";
@@ -14,7 +15,7 @@ export interface DrainedGroup {
   readonly problem: string | null;
   /** Null if it was not moved, or the witnesses do not record times. */
   readonly tookMs: number | null;
-  /** How long its clients were without service (`outageOf` in core/model/move.ts). */
+  /** The move's `outage.upToMs`; null if it has none. */
   readonly outageMs: number | null;
 }
 
@@ -54,7 +55,7 @@ export function renderDrain(result: DrainResult, paint: Paint): string {
       from ?? "-",
       to ?? "-",
       time(tookMs),
-      time(outageMs),
+      outageMs === null ? "-" : `up to ${formatBound(outageMs)}`,
       { text, paint: problem === null ? paint.green : paint.red },
     ];
   });

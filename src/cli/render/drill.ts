@@ -1,6 +1,7 @@
 /** The output of a drill: both moves side by side, or the group's state if it ended early. Pure. */
 import { rollbackOwed, runningPlan } from "../../core/model/group.js";
 import type { Move } from "../../core/model/move.js";
+import { formatBound } from "../../core/model/move-outage.js";
 import type { Readiness } from "../../core/model/readiness.js";
 import type { GroupState } from "../../core/model/state.js";
 import { STEP_ORDER, type StepName } from "../../core/model/step.js";
@@ -14,7 +15,7 @@ import type { MeasuredOutage } from "../follow/client-outage.js";
 export interface DrillMove extends Move {
   /** From the decision to the end of the move. Unit: ms. */
   readonly tookMs: number;
-  /** From the end of the drain until the traffic was moved, by the steps' times; null if the move failed. Unit: ms. */
+  /** The move's `outage.upToMs`; null if it has none. */
   readonly outageMs: number | null;
   /** Set once the TTL has passed. Null: the witness missed part of the time. Absent: there is no client check. */
   clients?: MeasuredOutage | null;
@@ -44,25 +45,16 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     ["", `${from} → ${to}`, `${to} → ${from}`],
     ...steps.map((step) => [step, ...moves.map((move) => formatStep(move, step))]),
     ["whole move", ...moves.map(({ tookMs }) => span(tookMs))],
-    ...(moves.some(({ gapMs }) => gapMs !== undefined)
-      ? [
-          [
-            "no gate open",
-            ...moves.map(({ gapMs }) => ({
-              text: gapMs === undefined ? "not measured" : span(gapMs),
-              paint: paint.bold,
-            })),
-          ],
-        ]
-      : []),
+    [
+      "without service",
+      ...moves.map(({ outageMs }) => ({
+        text: outageMs === null ? "unknown" : `up to ${formatBound(outageMs)}`,
+        paint: paint.bold,
+      })),
+    ],
     ...(there.clients === undefined
       ? []
-      : [
-          [
-            "client check failed",
-            ...moves.map(({ clients = null }) => ({ text: formatOutage(clients), paint: paint.bold })),
-          ],
-        ]),
+      : [["client check failed", ...moves.map(({ clients = null }) => formatOutage(clients))]]),
   ]);
   return [
     "",

@@ -129,7 +129,8 @@ export class HeartbeatWatch {
     if (one.status === "beating") return well;
     const lastMs = this.#lastMs.get(one.name);
     const failingSinceMs = lastMs === undefined ? one.sinceMs : lastMs + one.config.intervalMs;
-    return { isDown: one.status === "down", answeredMs: null, failingSinceMs };
+    const failing = { isDown: one.status === "down", answeredMs: null, failingSinceMs };
+    return lastMs === undefined ? failing : { ...failing, wellMs: lastMs };
   }
 
   #statusOf(one: Watched, nowMs: number): BeatStatus {

@@ -73,6 +73,8 @@ export class TargetWatch {
   #rttMs: number | null = null;
   /** When the last successful probe was sent. */
   #answeredMs: number | null = null;
+  /** The same, unless the target was still down after it. */
+  #wellMs: number | null = null;
   /** When the first failed probe since the target was last healthy was sent; null if none has failed. */
   #failingSinceMs: number | null = null;
   /** How many results in a row gave no verdict, or showed that a failure would give none. */
@@ -149,6 +151,7 @@ export class TargetWatch {
       // With a long `confirm` the target stays up long after it begins to refuse, but must not receive a failover.
       answeredMs: this.config.confirmMs !== undefined && this.#definites > 0 ? null : this.#answeredMs,
       failingSinceMs: this.#failingSinceMs,
+      ...(this.#wellMs !== null && { wellMs: this.#wellMs }),
     };
   }
 
@@ -166,6 +169,7 @@ export class TargetWatch {
     if (result.kind === "ok") {
       this.#answeredMs = sentMs;
       if (this.opinion !== "down") this.#failingSinceMs = null;
+      if (this.opinion !== "down") this.#wellMs = sentMs;
     } else if (result.kind !== "failed") this.#failingSinceMs ??= sentMs;
     return this.opinion !== before;
   }

@@ -22,6 +22,8 @@ export interface HeardTimes {
   readonly answeredMs: number | null;
   /** When the first failed probe since the target was last healthy was sent; null if it is healthy. */
   readonly failingSinceMs: number | null;
+  /** When it last passed without being down. Absent: never, or it is an agent. */
+  readonly wellMs?: number;
   /** When it recovered, if so recently that a site that failed with it may not be back yet; otherwise absent. */
   readonly recoveredMs?: number;
 }

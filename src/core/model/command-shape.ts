@@ -15,6 +15,7 @@ import type { DataLoss, Diverged, Follower } from "./data.js";
 import type { Branch } from "./data-history.js";
 import type { FailsafeMember, MembershipVersion } from "./failsafe.js";
 import type { LeavingGroup } from "./leave.js";
+import type { MoveOutage } from "./move-outage.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
@@ -85,6 +86,7 @@ export const failsafeMembers = list(
 );
 
 export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
+export const moveOutage = shape<MoveOutage>({ upToMs: count, cacheMs: optional(count) });
 const branches = list(shape<Branch>({ id: text, length: count, fingerprint: optional(text) }));
 
 const decide = {
@@ -234,6 +236,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     hold: orNull(text),
     because: since(6, optional(text)),
     gapMs: since(13, optional(count)),
+    outage: since(15, optional(moveOutage)),
   },
   hold: { group: text, by: text, reason: text, forMs: since(11, optional(count)) },
   hold_timer: { group: text },

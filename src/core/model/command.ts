@@ -19,6 +19,7 @@ import type { GapCommand } from "./gap.js";
 import type { LeaveCommand } from "./leave.js";
 import type { MaintenanceCommand } from "./maintenance.js";
 import type { MemberCommand } from "./members.js";
+import type { MoveOutage } from "./move-outage.js";
 import type { NotifyCommand } from "./notify.js";
 import type { Observation } from "./observation.js";
 import type { Preflight } from "./readiness.js";
@@ -163,6 +164,7 @@ export type Command =
       readonly because?: string;
       /** As in the plan. */
       readonly gapMs?: number;
+      readonly outage?: MoveOutage;
     }
   | {
       readonly kind: "hold";

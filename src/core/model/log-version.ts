@@ -117,6 +117,8 @@ export const SERVICE_PARTS_VERSION = 15;
 export const OUTAGE_FIRST_VERSION = 15;
 /** A rejoin that finds nothing corrects the switch's loss too. */
 export const INTACT_VERSION = 15;
+/** A move keeps its `outage`, and a group its `formerTtl`. */
+export const OUTAGE_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

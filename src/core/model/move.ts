@@ -6,9 +6,10 @@
  * limits change only with the log version.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
-import { lossEstimate, planKind, wallMs as wallTime } from "./command-shape.js";
+import { lossEstimate, moveOutage, planKind, wallMs as wallTime } from "./command-shape.js";
 import type { DataLoss } from "./data.js";
 import { logVersionOf, MOVES_VERSION } from "./log-version.js";
+import type { MoveOutage } from "./move-outage.js";
 import { count, flag, integer, list, oneOf, optional, orNull, shape, text, tuple } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
 import { STEP_ORDER } from "./step.js";
@@ -41,6 +42,7 @@ export interface Move {
   /** As in the plan. */
   readonly loss?: DataLoss;
   readonly gapMs?: number;
+  readonly outage?: MoveOutage;
 }
 
 /** The times are those of the last attempt. */
@@ -60,20 +62,9 @@ export function movesOf({ moves = [] }: GroupState): Move[] {
   return moves.flatMap((text) => readMove(text) ?? []);
 }
 
-/**
- * How long the switch kept clients from the service: from the decision, or the end of the drain, until the traffic was
- * moved and the service ran. Neither the detection of a failure nor DNS caches count.
- * Null: it did not succeed. Unit: ms.
- */
-export function outageOf({ status, startedAtMs, steps, coldStart }: Move): number | null {
-  if (status !== "done") return null;
-  const endOf = (...names: readonly string[]): number | null =>
-    steps.findLast(({ step }) => names.includes(step))?.finishedAtMs ?? null;
-  const fromMs = endOf("drain") ?? startedAtMs;
-  return Math.max(
-    0,
-    (endOf("precheck", "fence", "promote", "route", ...(coldStart ? ["verify"] : [])) ?? fromMs) - fromMs,
-  );
+/** Whether a step has begun that may have changed something. */
+export function hasActed({ steps }: Pick<Move | Plan, "steps">): boolean {
+  return steps.some(({ step, attempt }) => step !== "precheck" && attempt > 0);
 }
 
 /** Step statuses, encoded in the text by their index here, as steps are by their index in `STEP_ORDER`. */
@@ -105,7 +96,8 @@ type MoveRow = readonly [
   steps: readonly StepRow[],
   coldStart?: boolean,
   loss?: DataLoss | null,
-  gapMs?: number,
+  gapMs?: number | null,
+  outage?: MoveOutage,
 ];
 
 const stepRow = tuple<StepRow>([count, count, count, orNull(integer), orNull(integer), optional(text)]);
@@ -132,7 +124,8 @@ const moveRow = tuple<MoveRow>([
   list(stepRow),
   optional(flag),
   optional(orNull(dataLoss)),
-  optional(count),
+  optional(orNull(count)),
+  optional(moveOutage),
 ]);
 
 function isMoveRow(value: unknown): value is MoveRow {
@@ -180,7 +173,9 @@ function optionalFields({
   coldStart = false,
   loss,
   gapMs,
-}: Move): readonly [boolean?, (DataLoss | null)?, number?] {
+  outage,
+}: Move): readonly [boolean?, (DataLoss | null)?, (number | null)?, MoveOutage?] {
+  if (outage !== undefined) return [coldStart, loss ?? null, gapMs ?? null, outage];
   if (gapMs !== undefined) return [coldStart, loss ?? null, gapMs];
   if (loss !== undefined) return [coldStart, loss];
   return coldStart ? [true] : [];
@@ -207,6 +202,7 @@ export function readMove(text: string): Move | null {
     coldStart,
     loss,
     gapMs,
+    outage,
   ] = row;
   const at = (ms: number | null): number | null => (ms === null ? null : startedAtMs + ms);
   const steps: MoveStep[] = [];
@@ -231,7 +227,8 @@ export function readMove(text: string): Move | null {
     steps,
     ...(coldStart && { coldStart }),
     ...(loss && { loss }),
-    ...(gapMs !== undefined && { gapMs }),
+    ...(gapMs != null && { gapMs }),
+    ...(outage && { outage }),
   };
 }
 

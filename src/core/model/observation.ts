@@ -183,7 +183,7 @@ export interface SiteVerdict {
 }
 
 /** The cluster time of a down site's first failure at the answering witness; null if that is not known. */
-export function failedAtMs({ verdict, targets }: SiteVerdict, nowMs: number): number | null {
+function failedAtMs({ verdict, targets }: SiteVerdict, nowMs: number): number | null {
   if (verdict !== "down") return null;
   const ages = targets.flatMap(({ required, failingForMs }) => (required ? (failingForMs ?? []) : []));
   return ages.length === 0 ? null : nowMs - Math.max(...ages);

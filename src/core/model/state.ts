@@ -20,6 +20,7 @@ import type { HoldTimes } from "./hold.js";
 import type { Leave } from "./leave.js";
 import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
+import type { FormerTtl, MoveOutage } from "./move-outage.js";
 import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
 import type { RecordedPreflight } from "./readiness.js";
@@ -179,6 +180,8 @@ export interface GroupState {
   readonly routed: Routed | null;
   /** Absent: the name servers have the records that the configuration has. */
   readonly outdated?: OutdatedRecords;
+  /** Absent: the TTL of its names has never been lowered. */
+  readonly formerTtl?: FormerTtl;
   /** Highest epoch that any plan or update of the records has used; the next one takes the next. */
   readonly lastEpoch: Epoch;
   /**
@@ -282,6 +285,8 @@ export interface Plan {
   readonly loss?: DataLoss;
   /** Once it is done: how long no gate was open. Absent: there are no agents, or the old site's were not heard. */
   readonly gapMs?: number;
+  /** Once it is done: how long clients were without service. Absent: no bound is known. */
+  readonly outage?: MoveOutage;
   /** Set when a person aborts it: no further step begins, and it ends once the running step has ended. */
   readonly aborted: { readonly by: string; readonly reason: string; readonly atMs: number } | null;
 }

@@ -40,6 +40,7 @@ import { withChangedRecords } from "./apply-records.js";
 import { preflightsAfter } from "./apply-view.js";
 import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { authorText, changeRefusal, withVersion } from "./config-versions.js";
+import { withFormerTtl } from "./former-ttl.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
 import { mayHaveReturned } from "./restore.js";
 
@@ -143,6 +144,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
       const before = state.config === null ? undefined : findGroup(state.config, group.id);
       groups[group.id] = withChangedRecords(groups[group.id] as GroupState, before, group);
     }
+    groups[group.id] = withFormerTtl(state, groups[group.id] as GroupState, config, group, stamp.nowMs);
   }
   // Log version 0 treated a group named after a property of every object, such as "constructor", as not removed.
   const isGone = (id: string): boolean =>

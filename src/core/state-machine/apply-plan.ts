@@ -53,6 +53,7 @@ import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withFailedService, withoutFailedService } from "./failed-services.js";
+import { withTtlCountdown } from "./former-ttl.js";
 import { withBasis } from "./loss-claims.js";
 import { withMove } from "./moves.js";
 import { withTakeoverEnded } from "./takeover.js";
@@ -281,7 +282,8 @@ export function finish(state: State, stamp: Stamp, command: CommandOf<"finish">)
   };
   const routed =
     step === "route" && outcome.kind === "done" ? { site: plan.to, epoch: plan.epoch } : group.routed;
-  const written = routed === group.routed ? group : withRecordsWritten(group, plan.epoch);
+  const written =
+    routed === group.routed ? group : withTtlCountdown(withRecordsWritten(group, plan.epoch), stamp.nowMs);
   const words = `${outcome.kind}${outcome.kind === "done" ? "" : ` [${outcome.code}]`}: ${outcome.message}`;
   const { unpromoted: _, ...promoted } = group.ticket;
   const ticket = step === "promote" && next ? promoted : group.ticket;
@@ -357,7 +359,7 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
   if (group === undefined || plan === null) return refused(`no plan of ${command.group} runs`);
   if (command.epoch !== plan.epoch)
     return refused(`the running plan has epoch ${plan.epoch}, not ${command.epoch}`);
-  const { status, gapMs } = command;
+  const { status, gapMs, outage } = command;
   if (status === "done" && (currentStep(plan) !== null || !isGranted(group, plan))) {
     return refused(`${title(plan)} is not at its end`);
   }
@@ -370,6 +372,7 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
     endedAtMs: stamp.nowMs,
     endReason: command.reason,
     ...(gapMs !== undefined && { gapMs }),
+    ...(outage && { outage }),
   };
   const after: GroupState = {
     ...(command.hold === null ? group : heldUntilResumed(group, command.hold)),

@@ -7,7 +7,8 @@ import type { GroupConfig } from "../model/config.js";
 import { grantEpoch, lookup } from "../model/group.js";
 import { externalZonesOf, FORMER_RECORDS_MAX, siteToUpdate } from "../model/records.js";
 import type { GroupState, State } from "../model/state.js";
-import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
+import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { withTtlCountdown } from "./former-ttl.js";
 
 /** The group under the configuration `next`. `before`: undefined for a group that was removed and is back. */
 export function withChangedRecords(
@@ -60,7 +61,7 @@ export function recordsBegin(state: State, command: CommandOf<"records_begin">):
 }
 
 /** Records that the update is done, or why it fails. */
-export function recordsFinish(state: State, command: CommandOf<"records_finish">): Change {
+export function recordsFinish(state: State, stamp: Stamp, command: CommandOf<"records_finish">): Change {
   const group = lookup(state.groups, command.group);
   const site = group === undefined ? null : siteToUpdate(group);
   const { epoch, outcome } = command;
@@ -77,7 +78,7 @@ export function recordsFinish(state: State, command: CommandOf<"records_finish">
   const routed = { site, epoch: grantEpoch(group.ticket), recordsEpoch: epoch };
   return withGroup(
     state,
-    { ...withoutOutdated(group), routed },
+    { ...withTtlCountdown(withoutOutdated(group), stamp.nowMs), routed },
     event(command, `the records of ${group.id} are updated: ${message}`, detail),
   );
 }

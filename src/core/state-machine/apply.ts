@@ -135,7 +135,7 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "records_begin":
       return recordsBegin(state, command);
     case "records_finish":
-      return recordsFinish(state, command);
+      return recordsFinish(state, stamp, command);
     case "observe":
       return observe(state, stamp, command);
     case "stale":

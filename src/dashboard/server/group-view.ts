@@ -392,7 +392,7 @@ function moveEffect(config: GroupConfig, state: GroupState, { readiness }: Group
     ({ step }) => (step !== "verify" || isCold) && step !== "announce",
   );
   const first = steps.findIndex(({ step }) => INTERRUPTING.has(step));
-  // As in `outageOf`: from the end of the drain, or else from the decision.
+  // As in the readiness estimate: from the end of the drain, or else from the decision.
   const counted = steps.slice(steps.findIndex(({ step }) => step === "drain") + 1);
   const ms = counted.reduce((sum, { usualMs }) => sum + (usualMs ?? Number.NaN), 0);
   const outage =

@@ -1,9 +1,9 @@
 /** The account of one move: who saw what, what was done, and how long clients were without service. Pure. */
 
-import { INTERRUPTING } from "../../core/model/clients.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import { describeLoss } from "../../core/model/data-text.js";
-import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
+import { hasActed, type Move, movesOf, readMove } from "../../core/model/move.js";
+import { describeOutage } from "../../core/model/move-outage.js";
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { briefLoss } from "../../text/data.js";
@@ -183,48 +183,14 @@ export function firstBegun(
     ?.atMs;
 }
 
-/** An outage begins with the first of several moves that did not succeed, and ends with the one that did. */
-function formatOutage(past: GroupPast, move: AnyMove): string {
-  const { moves } = past;
+/** A move that did not succeed has no figure of its own: the next successful one includes its time. */
+function formatOutage({ moves }: GroupPast, move: AnyMove): string {
   if (move.kind === "initial") return "This was the group's first start: no clients were moved.";
-  const at = moves.indexOf(move);
-  const first = moves.findLastIndex(({ status }, place) => place < at && status === "done") + 1;
-  const last = moves.find(({ status }, place) => place >= at && status === "done");
-  const [start] = moves.slice(first, at + 1).flatMap((one) => outageStart(past, one) ?? []);
-  if (start === undefined) return "No step interrupted the service.";
-  const { atMs, what, bound } = start;
-  if (last === undefined) {
-    return moves.at(-1)?.status === "running"
-      ? `The service has been interrupted for ${span((moves.at(-1)?.endedAtMs ?? atMs) - atMs)}, since ${what}.`
-      : `The service was interrupted at ${what}, and no move has restored it.`;
-  }
-  const until = `the traffic was moved${last === move ? "" : ` in move ${last.epoch}`}`;
-  // What `pointsman drill` and readiness count for a move, and the time before it.
-  const ms = switchStart(last).atMs - atMs + (outageOf({ ...last, status: "done" }) ?? 0);
-  const gap = last.gapMs === undefined ? "" : ` No gate was open for ${span(last.gapMs)}.`;
-  return `Clients were without service for ${bound}${span(ms)}, from ${what} until ${until}.${gap}`;
-}
-
-function outageStart(
-  past: GroupPast,
-  move: AnyMove,
-): { readonly atMs: number; readonly what: string; readonly bound: string } | null {
-  const failedAtMs = failureBefore(past, move);
-  if (failedAtMs !== null)
-    return { atMs: failedAtMs, what: "the first failure that a witness saw", bound: "" };
-  if (move.kind === "failover") return { atMs: move.startedAtMs, what: "the decision", bound: "at least " };
-  if (move.steps.some(({ step, begunAtMs }) => INTERRUPTING.has(step) && begunAtMs !== null))
-    return { ...switchStart(move), bound: "" };
-  // The old site was never told to stop, so its clients may have noticed nothing.
-  return move.status === "done" && move.kind !== "rollback"
-    ? { ...switchStart(move), bound: "at most " }
-    : null;
-}
-
-/** Where `outageOf` begins to count. */
-function switchStart({ steps, startedAtMs }: AnyMove): { readonly atMs: number; readonly what: string } {
-  const drainedAtMs = steps.find(({ step }) => step === "drain")?.finishedAtMs ?? null;
-  return drainedAtMs === null
-    ? { atMs: startedAtMs, what: "the decision" }
-    : { atMs: drainedAtMs, what: "the end of drain" };
+  if (move.status === "running") return "The time without service is known once the move is done.";
+  if (move.status !== "done" && !hasActed(move)) return "No step interrupted the service.";
+  const last = moves.find(({ status, epoch }) => epoch >= move.epoch && status === "done");
+  if (last === undefined) return "The service may be interrupted, and no move has succeeded since.";
+  if (last.outage === undefined) return "It is not known how long clients were without service.";
+  const until = last === move ? "" : `, until move ${last.epoch} restored it`;
+  return `Clients spent ${describeOutage(last.outage)}${until}.`;
 }

@@ -21,6 +21,7 @@ import type { GapSeries, GapTotals } from "../../core/model/gap.js";
 import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
+import type { MoveOutage } from "../../core/model/move-outage.js";
 import type { Evidence, OwnProbe, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type { OutdatedRecords } from "../../core/model/records.js";
 import type {
@@ -155,6 +156,8 @@ const proposal = message<Proposal>({
   rejected: nullable(operatorDecision),
 });
 
+const moveOutage = message<MoveOutage>({ upToMs: millis, cacheMs: optional(millis) });
+
 const plan = message<Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWallMs" | "leavesDownSite">>({
   group: string,
   epoch: epochCount,
@@ -174,6 +177,7 @@ const plan = message<Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWall
   aborted: nullable(operatorDecision),
   loss: optional(dataLoss),
   gapMs: optional(millis),
+  outage: optional(moveOutage),
 });
 
 const move = message<Move>({
@@ -192,6 +196,7 @@ const move = message<Move>({
   coldStart: optional(flag),
   loss: optional(dataLoss),
   gapMs: optional(millis),
+  outage: optional(moveOutage),
   steps: list(
     message<MoveStep>({
       step: stepName,
@@ -230,6 +235,7 @@ const groupState = message<
     | "toldFindings"
     | "agentFaults"
     | "recordedGaps"
+    | "formerTtl"
     | "automaticAtMs"
     | "newChecks"
     | "failedServices"

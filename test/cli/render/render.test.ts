@@ -65,7 +65,7 @@ describe("status", () => {
   it("shows on one screen who is primary, why, how the switch went, and what each witness sees", () => {
     assert.equal(
       renderStatus(STATUS, PLAIN),
-      `shop failed over to lyon within 1.4 s of the decision. No standby until paris returns.
+      `shop failed over to lyon. No standby until paris returns.
 primary   shop: lyon
 failover  shop: impossible, paris is down
 warning   shop: no site could take over: paris is down (and 1 more)

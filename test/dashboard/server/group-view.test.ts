@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import type { ClientStatus } from "../../../src/core/model/clients.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
-import { movesOf, outageOf } from "../../../src/core/model/move.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import { HISTORY_MAX } from "../../../src/core/model/state.js";
 import { explain } from "../../../src/core/witness/status/report.js";
@@ -12,7 +11,6 @@ import { groupView } from "../../../src/dashboard/server/group-view.js";
 import type { GroupView } from "../../../src/dashboard/server/view.js";
 import {
   A,
-  ALL_STEPS,
   B,
   decideCommand,
   FAILED,
@@ -72,10 +70,7 @@ test("a failover counts from the first witness that saw the failure, and the lan
   assert.match(viewOf(log, null, interrupted).answer.text, /^Its clients are without service/);
   runToEnd(log);
   const view = viewOf(log, 2);
-  assert.equal(
-    view.move?.outage,
-    "Clients were without service for 4.0 s, from the first failure that a witness saw until the traffic was moved.",
-  );
+  assert.equal(view.move?.outage, "It is not known how long clients were without service.");
   assert.deepEqual(
     view.move?.seen.map(({ witness, site, target, opinion, evidence }) => [
       witness,
@@ -101,23 +96,6 @@ test("the end of a move is estimated only until a step takes longer than usual",
   assert.equal(viewOf(log).move?.timing, "6.0 s since the first failure");
 });
 
-test("a planned move has the time without service that `pointsman drill` prints", () => {
-  for (const [steps, ms, words] of [
-    [ALL_STEPS, 7, "7 ms, from the end of drain"],
-    [["precheck", "promote", "route", "verify"], 7, "7 ms, from the decision"],
-    [["precheck", "route", "verify"], 5, "at most 5 ms, from the decision"],
-  ] as const) {
-    const log = calm();
-    log.must(decideCommand({ epoch: epoch(2), plan: "switchover", from: A, to: B, by: "ann", steps }));
-    runToEnd(log);
-    assert.equal(outageOf(movesOf(log.group).at(-1) ?? assert.fail()), ms);
-    assert.equal(
-      viewOf(log, 2).move?.outage,
-      `Clients were without service for ${words} until the traffic was moved.`,
-    );
-  }
-});
-
 test("witnesses that fall silent leave a site unknown until they are heard again", () => {
   const log = calm();
   for (const witness of W.slice(0, 2)) log.must({ kind: "stale", witness });
@@ -125,13 +103,12 @@ test("witnesses that fall silent leave a site unknown until they are heard again
   assert.deepEqual(lane(viewOf(log), "b"), ["unknown", "up", "unknown", "up"]);
 });
 
-test("a move whose records are gone says so, and gives its time without service as a lower bound", () => {
+test("a move whose records are gone says so", () => {
   const log = failing();
   runToEnd(log);
   for (let count = 0; count < HISTORY_MAX; count++)
     log.must({ kind: "hold", group: "shop", by: "ann", reason: "x" });
   const view = viewOf(log, 2);
-  assert.match(view.move?.outage ?? "", /for at least \d+ ms, from the decision/);
   assert.equal(view.move?.isComplete, false);
   assert.notEqual(view.completeSinceWallMs, null);
   assert.deepEqual(lane(view, "a"), ["down"]);

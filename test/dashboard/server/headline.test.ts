@@ -29,7 +29,12 @@ function group(id: string, row: Partial<Row> = {}, fra: "up" | "down" = "up"): A
     headline: `${id} is ${row.state}`,
     origin: "fra",
     outcome: row.justMoved
-      ? { group: id, what: "failed over to dub", tookMs: 1400, standby: "No standby until fra returns" }
+      ? {
+          group: id,
+          what: "failed over to dub",
+          outage: { upToMs: 1400 },
+          standby: "No standby until fra returns",
+        }
       : null,
     isServed: row.withoutService !== true,
     unserved: null,
@@ -84,7 +89,7 @@ const CASES: readonly (readonly [
     LED,
     [moved("a"), moved("b")],
     "care",
-    "a and b failed over to dub within 1.4 s. No standby until fra returns.",
+    "a failed over to dub: up to 1.4 s without service; b failed over to dub: up to 1.4 s without service. No standby until fra returns.",
     /^Site fra is down. All 2 groups are served, but 2 are not ready to fail over.$/,
   ],
   [cluster("w3"), [group("a")], "care", "a is served from fra, but w3 does not respond."],

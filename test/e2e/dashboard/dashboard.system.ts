@@ -332,7 +332,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await assertAccessible();
     await assertFitsPhone();
     scene.hooks.release("promote");
-    await headline(/^shop failed over to b within .*\. No standby until a returns\.$/);
+    await headline(/^shop failed over to b: up to .* without service.*\. No standby until a returns\.$/);
   });
 
   test("gives a move its own address, with the times of `pointsman history`, on two pages and as Markdown", async () => {
@@ -346,9 +346,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       cluster.identityFile,
     ]);
     await open("/groups/shop/moves/2");
-    await sees(
-      /^Clients were without service for .*, from the first failure that a witness saw until the traffic was moved/,
-    );
+    await sees(/^Clients spent up to .* without service/);
     await sees(/^w-. saw api at a down/);
     const text = (await printed).stdout.split("\n\n").at(-1) ?? "";
     const [, instant, took] =
@@ -377,7 +375,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     const markdown = readFileSync(await download.path(), "utf8");
     assert.match(
       markdown,
-      /Clients were without service for.*## What was seen.*\| w-. \| a \| api \| down \|.*## What was done.*\| promote \|/s,
+      /Clients spent up to.*## What was seen.*\| w-. \| a \| api \| down \|.*## What was done.*\| promote \|/s,
     );
   });
 
@@ -403,7 +401,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await button("Resume mail").click();
     await headline(/mail (resumed service at|is served from) b/);
     await open("/groups/mail/moves/2");
-    await sees(/^Clients were without service for .* in move 3\.$/);
+    await sees(/^Clients spent up to .*, until move 3 restored it\.$/);
     await cluster.startService("a/api");
   });
 

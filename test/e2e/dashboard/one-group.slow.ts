@@ -37,7 +37,7 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   await headline(/^shop is served from a, and is ready to fail over$/);
   await sees("clients ask for");
   await cluster.kill("a/api");
-  await headline(/^shop failed over to b within .*\. No standby until a returns\.$/);
+  await headline(/^shop failed over to b: up to .* without service.*\. No standby until a returns\.$/);
   await cluster.startService("a/api");
 
   await cluster.kill("w-c");

@@ -1,5 +1,5 @@
 /** Family GP: the record of the times in which a primary's gate was shut. Each names the scenario that catches it. */
-import { agent, type Edit, type Mutant, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
 
 function bug(id: string, what: string, name: string, ...edits: Edit[]): Mutant {
   return {
@@ -10,6 +10,11 @@ function bug(id: string, what: string, name: string, ...edits: Edit[]): Mutant {
     scenario: { file: "sim/gaps", name },
     edits,
   };
+}
+
+function wrongFigure(id: string, what: string, name: string, ...edits: Edit[]): Mutant {
+  const scenario = { file: "sim/move-outage", name };
+  return { id, what, from: "own", breaks: "S7 OutageBoundHolds", scenario, edits };
 }
 
 export const GAPS: readonly Mutant[] = [
@@ -67,4 +72,31 @@ export const GAPS: readonly Mutant[] = [
     "no gate was open",
     witness("leases/gap-records", "null : run.startedAtMonoMs + atMs", "null : atMs"),
   ),
+  wrongFigure(
+    "GP10",
+    "a failover's time without service counts from the decision",
+    "a killed service",
+    witness("switching/outage-meter", "leavesFailedSite(plan) ? signs : failing", "[]"),
+  ),
+  wrongFigure(
+    "GP11",
+    "a rollback's time without service leaves out the move that failed",
+    "a rollback's figure",
+    witness("switching/outage-meter", "sinceLastSuccess(input.state, plan).some(hasActed)", "hasActed(plan)"),
+  ),
+  wrongFigure(
+    "GP12",
+    "caches forget a TTL as soon as it is lowered",
+    "a TTL that was lowered",
+    witness("switching/outage-meter", "formerTtlLeftMs(state.formerTtl, nowMs)", "0"),
+  ),
+  {
+    ...wrongFigure(
+      "GP13",
+      "the list of moves loses the figure that the plan has",
+      "a planned move",
+      model("move", "...(outage && { outage }),", ""),
+    ),
+    breaks: "S7 OutageNeverChanges",
+  },
 ];

@@ -1,5 +1,6 @@
 /**
- * The leader logs the gaps that agents report, and measures the gap of each switch.
+ * The leader logs the gaps that agents report, and measures the gap of each switch. Every witness also notes when each
+ * agent last served.
  *
  * Agents report times on their own clocks. The report that arrived fastest relates such a clock to this witness's, so
  * neither wall clocks nor a delayed report distort a time.
@@ -7,6 +8,7 @@
 import type { WitnessId } from "../../base/ids.js";
 import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
+import { writesOf } from "../../model/data-writable.js";
 import type { Gap, GapCommand } from "../../model/gap.js";
 import { lookup } from "../../model/group.js";
 import { agentsAt, needsOneAgent, siteInGroup } from "../../model/lease.js";
@@ -24,6 +26,16 @@ const PROPOSALS_AT_ONCE = 25;
 const RELAYED_MS = 1000;
 /** A shortage of CPU that is reported later than this after a gap does not explain it. Unit: ms. */
 const SHORTAGE_AFTER_MS = 10_000;
+/** An agent asks its database about writes once a second, and waits for the answer. Unit: ms. */
+const WRITES_NOTICED_MS = 3000;
+
+export interface Serving {
+  /** By its last report. */
+  readonly isServing: boolean;
+  readonly isSpare: boolean;
+  /** When its gate was last known to be open and its database writable; minus infinity if never. */
+  readonly atMonoMs: number;
+}
 
 /** One run of an agent. */
 interface AgentRun {
@@ -38,6 +50,8 @@ export class GapRecords {
   readonly #grantor: LeaseGrantor;
   /** By agent: its current process, after the last one before it that has served. */
   readonly #runs = new Map<string, readonly AgentRun[]>();
+  /** By agent and group. */
+  readonly #servedAtMonoMs = new Map<string, Map<string, number>>();
   readonly #shortOfCpuAtMonoMs = new Map<WitnessId, number>();
   #proposedAtMonoMs = Number.NEGATIVE_INFINITY;
 
@@ -60,6 +74,31 @@ export class GapRecords {
       const startedAtMonoMs = Math.min(heard.startedAtMonoMs, known.startedAtMonoMs + driftMs);
       this.#runs.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
     }
+    const run = this.#runs.get(agent)?.at(-1);
+    if (run?.report === report) this.#noteServing(report, run.startedAtMonoMs + clockMs);
+  }
+
+  #noteServing({ agent, groups }: AgentReport, sentAtMonoMs: number): void {
+    const served = this.#servedAtMonoMs.get(agent) ?? new Map<string, number>();
+    this.#servedAtMonoMs.set(agent, served);
+    for (const claim of groups) {
+      const { group, data } = claim;
+      if (isServing(claim)) served.set(group, sentAtMonoMs);
+      else if (data?.unwritable !== undefined && data.facts.role === "primary") {
+        const writableAtMonoMs = sentAtMonoMs - data.unwritable.forMs - WRITES_NOTICED_MS;
+        served.set(group, Math.min(served.get(group) ?? -Infinity, writableAtMonoMs));
+      }
+    }
+  }
+
+  servingOf(agent: string, group: string): Serving {
+    const run = this.#runs.get(agent)?.at(-1);
+    const claim = run && claimsOf(run.report).get(group);
+    return {
+      isServing: claim !== undefined && isServing(claim),
+      isSpare: claim?.data?.facts.member === "spare",
+      atMonoMs: this.#servedAtMonoMs.get(agent)?.get(group) ?? -Infinity,
+    };
   }
 
   propose(): void {
@@ -168,6 +207,11 @@ export class GapRecords {
     if (claim?.shut?.epoch === gap.epoch) return { sinceMonoMs: since(claim.shut.atMs) };
     return { sinceMonoMs, bound: "at least" };
   }
+}
+
+function isServing({ serving, trouble, data }: AgentGroupReport): boolean {
+  if (serving === null || trouble !== null) return false;
+  return data === undefined || writesOf(data, serving).state === "writable";
 }
 
 function hasServed({ report }: AgentRun): boolean {

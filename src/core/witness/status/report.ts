@@ -47,7 +47,7 @@ function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Pr
   const failsafe = failsafeStatusOf(state, input, liveStatus);
   const { config, group } = input;
   const { verdicts } = group.mode === "observe" ? asIfEnabled(input) : input;
-  const { moves: _, recordedGaps: _recorded, gaps, ...shown } = input.state;
+  const { moves: _, recordedGaps: _recorded, formerTtl: _ttl, gaps, ...shown } = input.state;
   const data = lookup(liveStatus?.data ?? {}, group.id);
   return {
     group: { ...shown, ...(gaps && { gaps: withoutOldGaps(gaps, nowMs) }) },

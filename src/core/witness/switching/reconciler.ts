@@ -18,10 +18,10 @@ import { type Command, groupOfCommand, isMemberCommand } from "../../model/comma
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import { hasUnknownFailsafe, PRIMARY_SILENT } from "../../model/failsafe.js";
-import { formatGapLength } from "../../model/gap.js";
 import { currentStep } from "../../model/group.js";
 import { allWatched } from "../../model/lease.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../../model/log-version.js";
+import { describeOutage } from "../../model/move-outage.js";
 import type { SiteVerdict } from "../../model/observation.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../../model/state.js";
 import { STEP_RETRIED } from "../../model/step.js";
@@ -53,6 +53,7 @@ import type { Moment, WitnessContext } from "../witness-context.js";
 import { DueGroups } from "./due-groups.js";
 import { lookAhead } from "./look-ahead.js";
 import type { NewSiteWatch } from "./new-site-watch.js";
+import type { OutageMeter } from "./outage-meter.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
 
 type Context = Pick<
@@ -65,6 +66,7 @@ interface Parts {
   readonly views: Views;
   readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
   readonly gaps: Pick<GapRecords, "ofSwitch">;
+  readonly outages: Pick<OutageMeter, "beforeStep" | "measure">;
   readonly failsafeMembers: Pick<
     FailsafeMembers,
     "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave"
@@ -493,6 +495,7 @@ export class Reconciler {
         if (this.#parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.#slots.acquire(group, action.key.attempt))
           return this.#due.setWaiting(group.id, false);
+        this.#parts.outages.beforeStep(input, plan, action.key.step);
         return propose({ kind: "begin", key: action.key, leader: this.#context.self });
       case "run":
         return this.#run(action.key, action.deadlineMs, plan, input);
@@ -513,18 +516,17 @@ export class Reconciler {
       case "close": {
         const gapMs =
           action.status === "done" ? this.#parts.gaps.ofSwitch(group, input.state, plan) : undefined;
+        const outage = action.status === "done" ? this.#parts.outages.measure(input, plan) : undefined;
         return propose({
           kind: "close",
           group: group.id,
           epoch: plan.epoch,
           status: action.status,
-          reason:
-            gapMs === undefined
-              ? action.reason
-              : `${action.reason}; no gate was open for ${formatGapLength(gapMs)}`,
+          reason: outage === undefined ? action.reason : `${action.reason}; ${describeOutage(outage)}`,
           hold: action.hold,
           ...(action.because === undefined ? {} : { because: action.because }),
           ...(gapMs !== undefined && { gapMs }),
+          ...(outage && { outage }),
         });
       }
       case "wait":

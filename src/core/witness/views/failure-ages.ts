@@ -51,6 +51,11 @@ export class FailureAges {
     this.#outvoted = new Set(outvoted.map(({ target }) => target));
   }
 
+  /** Whether the target's failure is only that of this witness's path. */
+  isOutvoted(target: TargetKey): boolean {
+    return this.#outvoted.has(target);
+  }
+
   /** By target that this witness has reported down. Unit: ms. */
   all(): Record<string, number> {
     const ages: Record<string, number> = {};

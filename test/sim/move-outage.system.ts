@@ -1,0 +1,184 @@
+/** A move's time without service, compared with a simulated client, and wherever people read it. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { MoveOutages } from "../../sim/checks/move-outage.js";
+import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import { leads } from "../../sim/world.js";
+import { movesOf } from "../../src/core/model/move.js";
+import { describeOutage } from "../../src/core/model/move-outage.js";
+import { cluster } from "../cli/simulated-cluster.js";
+
+const TTL_MS = 30_000;
+
+async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, hasNames = false) {
+  const whole = { oneCheck: true, ...shape };
+  const { groups } = documentOf({ ...SMALL_CLUSTER, agents: 1, ...whole });
+  const more = hasNames ? {} : { groups: groups.map((group) => ({ ...group, route: [] })) };
+  const scene = await cluster(context, whole, false, more);
+  const { world } = scene;
+  for (const { clock } of [...world.processes, ...scene.hosts.all]) clock.setRate(world.agenda.nowMs, 1);
+  const check = new MoveOutages(world, scene.hosts);
+  // The check learns the state from the next entry.
+  await scene.command("hold shop --reason wait");
+  await scene.command("resume shop");
+  const moves = () => movesOf(world.processes.find(leads)?.witness?.state.groups["shop"] ?? assert.fail());
+  /** The check has seen to it that the last figure is not too small. */
+  const assertTight = (slackMs = 500) => {
+    const { upToMs, trueMs } = check.compared.at(-1) ?? assert.fail("no figure was compared");
+    assert.equal(moves().at(-1)?.outage?.upToMs, upToMs);
+    assert.ok(upToMs - trueMs <= slackMs, `${upToMs} ms for ${trueMs} ms`);
+  };
+  return { ...scene, moves, assertTight };
+}
+
+type Scene = Awaited<ReturnType<typeof begin>>;
+
+const killService = ({ world }: Scene) => world.outside.set("shop/a/web", "refused");
+
+const CASES: Record<string, (scene: Scene) => unknown> = {
+  "a killed service": killService,
+  "a power cut": ({ primary }) => primary.powerOff(),
+  "a power cut that takes the leader": ({ primary, world }) => {
+    primary.powerOff();
+    world.crash(world.processes.find(leads) ?? assert.fail());
+  },
+  "a planned move": ({ command }) => command("switchover shop --to b"),
+};
+
+for (const [name, play] of Object.entries(CASES))
+  for (const hasNames of [false, true])
+    test(`the figure of ${name} is tight, and stays, ${hasNames ? "with" : "without"} DNS caches`, async (context) => {
+      const scene = await begin(context, {}, hasNames);
+      const { world, primary, printed, page, moves } = scene;
+      await play(scene);
+      world.run(10_000);
+      scene.assertTight();
+      const outage = moves().at(-1)?.outage ?? assert.fail();
+      assert.equal(outage.cacheMs, hasNames ? TTL_MS : undefined);
+
+      world.outside.set("shop/a/web", "up");
+      if (!primary.isRunning) primary.start();
+      for (const process of world.processes) if (process.witness === null) world.start(process);
+      world.run(15_000);
+      assert.deepEqual(JSON.parse(await printed("history shop --moves --limit 1 --json")).outage, outage);
+      const { overview, detail } = page(moves().at(-1)?.epoch);
+      const texts = [overview.answer.headline, detail.answer.headline, detail.move?.outage];
+      for (const line of ["status", "history shop", "history shop --moves"]) texts.push(await printed(line));
+      for (const text of texts.map((one) => one?.replace(/\s+/g, " ")))
+        assert.ok(text?.includes(describeOutage(outage)), text);
+    });
+
+test("two groups that fail over one after the other keep their own figures", async (context) => {
+  const scene = await begin(context, { groups: 2 });
+  const { world, command, printed } = scene;
+  await command("hold mail --reason wait");
+  killService(scene);
+  world.outside.set("mail/a/web", "refused");
+  world.run(20_000);
+  await command("resume mail");
+  world.run(5000);
+  assert.match(
+    await printed("status"),
+    /^shop failed over to b: up to \d+ ms without service; mail failed over to b: up to 2\d s without/,
+  );
+});
+
+test("the command that waits and the notification give the stored figure", async (context) => {
+  const { world, printed, moves } = await begin(context, { notify: true });
+  const texts: string[] = [];
+  world.receivers.onAttempt = ({ message }) =>
+    void texts.push(
+      ...message.notices.filter(({ event }) => event === "switch_done").map(({ text }) => text),
+    );
+  const waited = await printed("switchover shop --to b --wait");
+  world.run(30_000);
+  const figure = describeOutage(moves().at(-1)?.outage ?? assert.fail());
+  for (const text of [waited, texts.at(-1)]) assert.ok(text?.includes(figure), text);
+});
+
+test("the figure includes the start of a cold standby", async (context) => {
+  const scene = await begin(context, { cold: "refused" });
+  scene.world.coldServices.startMs = [700, 700];
+  await scene.command("switchover shop --to b --wait");
+  scene.assertTight(1500);
+});
+
+test("the figure includes the time in which a database's disk was full", async (context) => {
+  const scene = await begin(context, { dataLoss: "none" });
+  scene.hosts.databases("shop")[0]?.ailments.add("full");
+  scene.world.run(20_000);
+  scene.assertTight(4000);
+});
+
+test("the figure includes a gate that was shut while the checks passed", async (context) => {
+  const scene = await begin(context);
+  await scene.command("hold shop --reason wait");
+  scene.primary.powerOff();
+  scene.world.run(20_000);
+  await scene.command("switchover shop --to b --primary-down --wait");
+  scene.assertTight();
+});
+
+test("a rollback's figure includes the move that failed, and no caches if the names stayed", async (context) => {
+  const scene = await begin(context, {}, true);
+  const { world, moves } = scene;
+  world.outside.hooks.set("promote", "fails");
+  await scene.command("switchover shop --to b");
+  assert.ok(scene.happens(() => scene.report().group.plan?.kind === "rollback", 20_000));
+  world.outside.hooks.delete("promote");
+  world.run(5000);
+  const [failed, rollback] = moves().slice(-2);
+  assert.deepEqual([failed?.outage, rollback?.to, rollback?.outage?.cacheMs], [undefined, "a", undefined]);
+  scene.assertTight();
+});
+
+test("a TTL that was lowered counts until the caches have dropped it", async (context) => {
+  const scene = await begin(context, {}, true);
+  const { world, moves } = scene;
+  const { config } = world.options;
+  const groups = config.groups.map((group) => ({
+    ...group,
+    route: group.route.map((route) => ({ ...route, ttlSeconds: 1 })),
+  }));
+  for (const process of world.processes) {
+    world.crash(process);
+    world.start(process, { ...config, version: 2, groups });
+    world.run(3000);
+  }
+  await scene.command(`switchover shop --to ${scene.report().group.ticket.site === "a" ? "b" : "a"} --wait`);
+  assert.ok((moves().at(-1)?.outage?.cacheMs ?? 0) > TTL_MS / 2);
+  scene.assertTight(1000);
+  world.run(TTL_MS);
+  await scene.command(`switchover shop --to ${scene.report().group.ticket.site === "a" ? "b" : "a"} --wait`);
+  assert.equal(moves().at(-1)?.outage?.cacheMs, 1000);
+});
+
+const UNKNOWN: Record<string, (scene: Scene) => Promise<void>> = {
+  "the leader changes in mid-move": async (scene) => {
+    const { world } = scene;
+    world.outside.hookMs.set("promote", 800);
+    killService(scene);
+    assert.ok(scene.happens(() => scene.report().group.ticket.site === "b", 10_000));
+    world.crash(world.processes.find(leads) ?? assert.fail());
+  },
+  "the witnesses started during the outage": async (scene) => {
+    for (const process of scene.world.processes) scene.world.crash(process);
+    killService(scene);
+    scene.world.run(20_000);
+    for (const process of scene.world.processes) scene.world.start(process);
+  },
+  "only the other witnesses see the failure": async ({ world }) => {
+    for (const one of world.processes) if (!leads(one)) world.outside.set("shop/a/web", "refused", one.id);
+  },
+};
+
+for (const [name, play] of Object.entries(UNKNOWN))
+  test(`a move has no figure if ${name}`, async (context) => {
+    const scene = await begin(context);
+    await play(scene);
+    scene.world.run(15_000);
+    const { kind, status, outage } = scene.moves().at(-1) ?? assert.fail();
+    assert.deepEqual([kind, status, outage], ["failover", "done", undefined]);
+    scene.turnTo(scene.world.processes.find(leads)?.id ?? assert.fail());
+    assert.doesNotMatch(await scene.printed("status"), /without service/);
+  });
