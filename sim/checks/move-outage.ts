@@ -83,7 +83,8 @@ export class MoveOutages {
     if (this.#hosts.databases(id).some((one) => one.site === site && one.refusesWrites)) return false;
     return targets
       .filter((one) => isRequiredOfPrimary(one) && one.probe.kind !== "heartbeat")
-      .every((one) => outside.probe(targetKey(id, site, one.id), "a client", 0, agenda.nowMs).kind === "ok");
+      .map((one) => outside.probe(targetKey(id, site, one.id), "a client", 0, agenda.nowMs))
+      .every(({ kind }) => kind === "ok" || kind === "failed");
   }
 
   #onState(state: State): void {

@@ -236,8 +236,8 @@ test("a drill moves there and back, and says where the group stands when it cann
       const { there, back } = JSON.parse(stdout) as DrillResult;
       assert.deepEqual([there.epoch, there.to, back.epoch, back.to], [2, "b", 3, "a"]);
       // The promote hook alone takes 300 ms.
-      assert.ok((back.outageMs ?? 0) >= 300);
-      assert.deepEqual([there.outageMs, back.outageMs], [null, back.outage?.upToMs]);
+      for (const { outageMs, outage } of [there, back])
+        assert.ok(outageMs !== null && outageMs >= 300 && outageMs === outage?.upToMs);
     });
   });
 });

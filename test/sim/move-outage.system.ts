@@ -63,7 +63,10 @@ for (const [name, play] of Object.entries(CASES))
       assert.deepEqual(JSON.parse(await printed("history shop --moves --limit 1 --json")).outage, outage);
       const { overview, detail } = page(moves().at(-1)?.epoch);
       const texts = [overview.answer.headline, detail.answer.headline, detail.move?.outage];
-      for (const line of ["status", "history shop", "history shop --moves"]) texts.push(await printed(line));
+      for (const line of ["status", "history shop --moves"]) texts.push(await printed(line));
+      texts.push(
+        world.process("w-b").witness?.state.history.findLast(({ kind }) => kind === "plan_done")?.message,
+      );
       for (const text of texts.map((one) => one?.replace(/\s+/g, " ")))
         assert.ok(text?.includes(describeOutage(outage)), text);
     });
@@ -129,7 +132,7 @@ test("a rollback's figure includes the move that failed, and no caches if the na
   world.run(5000);
   const [failed, rollback] = moves().slice(-2);
   assert.deepEqual([failed?.outage, rollback?.to, rollback?.outage?.cacheMs], [undefined, "a", undefined]);
-  scene.assertTight();
+  scene.assertTight(1000);
 });
 
 test("a TTL that was lowered counts until the caches have dropped it", async (context) => {
@@ -153,14 +156,18 @@ test("a TTL that was lowered counts until the caches have dropped it", async (co
   assert.equal(moves().at(-1)?.outage?.cacheMs, 1000);
 });
 
+test("a leader that takes over in mid-move counts from before its election", async (context) => {
+  const scene = await begin(context);
+  const { world } = scene;
+  world.outside.hookMs.set("promote", 800);
+  await scene.command("switchover shop --to b");
+  assert.equal(scene.report().group.plan?.status, "running");
+  world.crash(world.processes.find(leads) ?? assert.fail());
+  world.run(10_000);
+  scene.assertTight(1000);
+});
+
 const UNKNOWN: Record<string, (scene: Scene) => Promise<void>> = {
-  "the leader changes in mid-move": async (scene) => {
-    const { world } = scene;
-    world.outside.hookMs.set("promote", 800);
-    killService(scene);
-    assert.ok(scene.happens(() => scene.report().group.ticket.site === "b", 10_000));
-    world.crash(world.processes.find(leads) ?? assert.fail());
-  },
   "the witnesses started during the outage": async (scene) => {
     for (const process of scene.world.processes) scene.world.crash(process);
     killService(scene);

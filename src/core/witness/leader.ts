@@ -14,7 +14,7 @@ import type { Membership } from "./members/membership.js";
 import { ReadinessMonitor } from "./status/readiness-monitor.js";
 import { HoldTimers } from "./switching/hold-timers.js";
 import { NewSiteWatch } from "./switching/new-site-watch.js";
-import { OutageMeter } from "./switching/outage-meter.js";
+import type { OutageMeter } from "./switching/outage-meter.js";
 import { Reconciler } from "./switching/reconciler.js";
 import { RecordUpdates } from "./switching/record-updates.js";
 import type { Observer } from "./views/observer.js";
@@ -24,6 +24,7 @@ interface Parts {
   readonly observer: Observer;
   readonly agents: Agents;
   readonly alerts: Alerts;
+  readonly outages: OutageMeter;
   readonly bootstrap: BootstrapDriver;
   readonly membership: Membership;
   readonly leadershipTransfer: LeadershipTransfer;
@@ -33,7 +34,6 @@ export class Leader {
   readonly reconciler: Reconciler;
   readonly #context: WitnessContext;
   readonly #parts: Parts;
-  readonly #outages: OutageMeter;
   readonly #holdTimers: HoldTimers;
   readonly #recordUpdates: RecordUpdates;
   readonly #readiness: ReadinessMonitor;
@@ -49,13 +49,11 @@ export class Leader {
     const { observer, agents, bootstrap, membership, leadershipTransfer } = parts;
     this.#context = context;
     this.#parts = parts;
-    const { detector, failureAges } = observer;
-    this.#outages = new OutageMeter(context, { detector, failureAges, gaps: agents.gaps });
     this.reconciler = new Reconciler(context, {
       views: observer.views,
       grantor: agents.grantor,
       gaps: agents.gaps,
-      outages: this.#outages,
+      outages: parts.outages,
       failsafeMembers: agents.failsafeMembers,
       data: observer.data,
       restarts: observer.restarts,
@@ -91,7 +89,6 @@ export class Leader {
     this.#confirming = null;
     this.#parts.leadershipTransfer.end();
     this.#readiness.end();
-    this.#outages.end();
   }
 
   cancelSteps(): void {

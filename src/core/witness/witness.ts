@@ -36,6 +36,7 @@ import { PendingRequests } from "./requests/pending-requests.js";
 import { RequestHandler } from "./requests/request-handler.js";
 import { Freshness } from "./status/freshness.js";
 import { ROLES, statusReport } from "./status/report.js";
+import { OutageMeter } from "./switching/outage-meter.js";
 import { Generations } from "./takeover/generations.js";
 import { ReachabilityCheck } from "./takeover/reachability-check.js";
 import { TakeoverHandler } from "./takeover/takeover.js";
@@ -62,6 +63,7 @@ export class Witness {
   readonly #reachability: ReachabilityCheck;
   readonly #generations: Generations;
   readonly #freshness: Freshness;
+  readonly #outages: OutageMeter;
   readonly #requests: PendingRequests;
   readonly #requestHandler: RequestHandler;
   #tickedAtMonoMs: number | null = null;
@@ -97,7 +99,15 @@ export class Witness {
       this.#alerts.clientStatuses.parts.onReport(report);
       this.#reachability.onAgentReport(report);
     });
+    this.#freshness = new Freshness(context);
+    this.#outages = new OutageMeter(context, {
+      detector,
+      failureAges: this.#observer.failureAges,
+      freshness: this.#freshness,
+      gaps: this.#agents.gaps,
+    });
     this.#leader = new Leader(context, {
+      outages: this.#outages,
       observer: this.#observer,
       agents: this.#agents,
       alerts: this.#alerts,
@@ -109,7 +119,6 @@ export class Witness {
     this.#storageWatch = new StorageWatch(context, (fault) => preflights.onDiskFault(fault));
     this.#reachability = new ReachabilityCheck(context);
     this.#generations = new Generations(context, this.#bootstrap, () => this.#settle(context.raft));
-    this.#freshness = new Freshness(context);
     const takeover = new TakeoverHandler(context, {
       reachability: this.#reachability,
       generations: this.#generations,
@@ -382,6 +391,7 @@ export class Witness {
   }
 
   #onStalled(gapMs: number): void {
+    this.#outages.onStalled();
     const context = this.#context;
     const message = `this witness was paused for ${Math.round(gapMs)} ms: it abstains until it has fresh results`;
     context.warn("stalled", message);
@@ -570,6 +580,9 @@ export class Witness {
     if (!applied.accepted) return;
     if (command.kind === "begin")
       this.#leader.reconciler.onBegun(command.key, command.leader, entry.term, term);
+    // An earlier leader may have begun its step any time before this witness learnt of it.
+    if (command.kind === "begin" && applied.group !== null && entry.term === term)
+      this.#outages.onBegun(applied.group);
     if (command.kind === "configure") {
       // The state's copy shares its unchanged groups with the version before, unless a later one has replaced it.
       const { config } = this.state;

@@ -82,7 +82,11 @@ export const GAPS: readonly Mutant[] = [
     "GP11",
     "a rollback's time without service leaves out the move that failed",
     "a rollback's figure",
-    witness("switching/outage-meter", "sinceLastSuccess(input.state, plan).some(hasActed)", "hasActed(plan)"),
+    witness(
+      "switching/outage-meter",
+      'moves.slice(moves.findLastIndex(({ status }) => status === "done") + 1)',
+      "[]",
+    ),
   ),
   wrongFigure(
     "GP12",

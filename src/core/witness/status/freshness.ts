@@ -40,6 +40,11 @@ export class Freshness {
     this.#goal = { index, atMonoMs: monoMs };
   }
 
+  /** When a leader was last heard that had committed nothing beyond what is applied here. */
+  get currentAtMonoMs(): number {
+    return this.#currentAtMonoMs;
+  }
+
   /** Another witness does not count this one as a member. A removed witness seldom gets the entry that says so. */
   onRemoved(from: WitnessId, message: string): void {
     this.#refusal = `${from} says that ${message}`;

@@ -1,16 +1,17 @@
 /**
  * Measures a move's time without service (model/move-outage.ts). No decision depends on it.
  *
- * The start is fixed just before the first step that changes anything, because later evidence misleads: the old service
- * may be back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds.
- * Only the leader that fixed the start gives a figure, since cluster time loses some time with each change of leader.
- * Without evidence for either end there is no figure.
+ * The start is fixed with the first step that changes anything, because later evidence misleads: the old service may be
+ * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds. Each witness
+ * fixes it by its own evidence and clock, since any may lead at the end, and cluster time loses some time with each
+ * change of leader. Without evidence for either end there is no figure.
  */
 import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
-import type { Detector } from "../../health/health.js";
+import { type Detector, evaluateSite } from "../../health/health.js";
 import {
   cacheSeconds,
+  findGroup,
   isRequiredOfPrimary,
   type ProbeSpec,
   type TargetConfig,
@@ -21,17 +22,20 @@ import { logVersionOf, OUTAGE_VERSION } from "../../model/log-version.js";
 import { hasActed, type Move, movesOf } from "../../model/move.js";
 import { formerTtlLeftMs, type MoveOutage } from "../../model/move-outage.js";
 import { leavesFailedSite } from "../../model/primary-checks.js";
-import type { GroupState, Plan, StepName } from "../../model/state.js";
+import type { GroupState, Plan } from "../../model/state.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { GapRecords } from "../leases/gap-records.js";
 import type { FailureAges } from "../views/failure-ages.js";
 import type { WitnessContext } from "../witness-context.js";
 
-type Input = Pick<PolicyInput, "config" | "group" | "state" | "verdicts" | "nowMs">;
+type Context = Pick<WitnessContext, "self" | "isLeader" | "state" | "monoMs" | "moment" | "timings">;
+type Input = Pick<PolicyInput, "config" | "group" | "state">;
 
 interface Parts {
   readonly detector: Pick<Detector, "timesOf">;
   readonly failureAges: Pick<FailureAges, "isOutvoted">;
+  /** See status/freshness.ts. */
+  readonly freshness: { readonly currentAtMonoMs: number };
   readonly gaps: Pick<GapRecords, "servingOf">;
 }
 
@@ -43,8 +47,9 @@ interface Sign {
 }
 
 interface Start {
-  /** Cluster time. */
-  readonly atMs: number;
+  /** The `startedAtMs` of the plan that acted first. */
+  readonly planAtMs: number;
+  readonly atMonoMs: number;
   /** Where the names pointed. */
   readonly routedTo: SiteId | undefined;
   readonly cacheMs: number;
@@ -55,67 +60,90 @@ const MISSED_REPORTS = 2;
 const RESOLUTION_MS = 100;
 
 export class OutageMeter {
-  readonly #context: Pick<WitnessContext, "state" | "monoMs">;
+  readonly #context: Context;
   readonly #parts: Parts;
   /** By group: the start of its latest outage; null if that is unknown. */
   readonly #starts = new Map<string, Start | null>();
+  #stalledAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Pick<WitnessContext, "state" | "monoMs">, parts: Parts) {
+  constructor(context: Context, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
   }
 
-  /** Called on losing leadership. */
-  end(): void {
-    this.#starts.clear();
+  onStalled(): void {
+    this.#stalledAtMonoMs = this.#context.monoMs;
   }
 
-  /** Called before the leader proposes to begin a step. */
-  beforeStep(input: Input, plan: Plan, step: StepName): void {
-    if (step === "precheck" || sinceLastSuccess(input.state, plan).some(hasActed)) return;
-    this.#starts.set(input.group.id, this.#startOf(input, plan));
+  /** A `begin` of the current term was applied, and gave that state. */
+  onBegun(state: GroupState): void {
+    const { config } = this.#context.state;
+    const group = config === null ? undefined : findGroup(config, state.id);
+    const { plan } = state;
+    if (config === null || group === undefined || plan === null || attemptsToAct(plan) !== 1) return;
+    if (sinceLastSuccess(state, plan).find(hasActed) !== plan) return;
+    const actsAtMonoMs = this.#context.isLeader ? this.#context.monoMs : this.#beforeCommitMonoMs;
+    this.#starts.set(state.id, this.#startOf({ config, group, state }, plan, actsAtMonoMs));
   }
 
   /** The figure of a plan whose steps have all succeeded or were skipped. */
   measure(input: Input, plan: Plan): MoveOutage | undefined {
     const { config, group, state } = input;
+    const { self, monoMs, moment } = this.#context;
     const start = this.#starts.get(group.id);
+    const plans = sinceLastSuccess(state, plan);
+    if (start == null || start.planAtMs !== plans.find(hasActed)?.startedAtMs) return undefined;
+    if (logVersionOf(this.#context.state) < OUTAGE_VERSION || state.takeover !== undefined) return undefined;
     const last = plan.steps.findLast(({ step }) => step !== "announce");
-    if (start == null || logVersionOf(this.#context.state) < OUTAGE_VERSION) return undefined;
-    if (last?.status !== "done" || last.finishedAtMs === null || !hasActed(plan)) return undefined;
+    if (last?.status !== "done" || last.finishedAtMs === null) return undefined;
     // `verify` has waited for the checks that only a primary passes.
     if (this.#signsOf(input, plan.to, ({ required }) => required).some(({ isFailing }) => isFailing))
       return undefined;
     const haveNamesMoved =
       start.routedTo !== plan.to ||
-      sinceLastSuccess(state, plan).some(
+      plans.some(
         ({ to, steps }) =>
           to !== plan.to && steps.some(({ step, attempt }) => step === "route" && attempt > 0),
       );
     const cacheMs = haveNamesMoved ? roundUp(Math.max(start.cacheMs, 1000 * cacheSeconds(config, group))) : 0;
+    const endedAgoMs = last.by === self ? moment.nowMs - last.finishedAtMs : 0;
     // A step's time is that of the tick before it.
-    const switchMs = roundUp(last.finishedAtMs + config.timings.tickMs - start.atMs);
+    const switchMs = roundUp(monoMs - endedAgoMs + config.timings.tickMs - start.atMonoMs);
     return { upToMs: switchMs + cacheMs, ...(cacheMs > 0 && { cacheMs }) };
   }
 
-  #startOf(input: Input, plan: Plan): Start | null {
-    const { config, group, state, verdicts, nowMs } = input;
-    const { site, unconfirmed } = state.ticket;
-    // After a restore or a takeover, the log may lack moves.
-    if (site === null || unconfirmed || state.takeover !== undefined) return null;
-    const { monoMs } = this.#context;
+  /** A time before the commit of the entry that a follower is applying; minus infinity if the entry may be old. */
+  get #beforeCommitMonoMs(): number {
+    const { monoMs, timings } = this.#context;
+    const { currentAtMonoMs } = this.#parts.freshness;
+    // After a pause, the leader's messages have waited in the socket.
+    const isPrompt =
+      monoMs - currentAtMonoMs < timings.electionMaxMs &&
+      monoMs - this.#stalledAtMonoMs > timings.electionMaxMs;
+    // No message takes that long on a link that can keep a leader.
+    return isPrompt ? currentAtMonoMs - timings.electionMinMs : -Infinity;
+  }
+
+  #startOf(input: Input, plan: Plan, actsAtMonoMs: number): Start | null {
+    const { config, group, state } = input;
+    // The ticket may be at the new site already. After a restore, the log may lack moves.
+    const site = movesOf(state).findLast(({ status }) => status === "done")?.to;
+    if (site === undefined || plan.kind === "initial" || state.ticket.unconfirmed) return null;
     const signs = this.#signsOf(input, site, isRequiredOfPrimary);
     const failing = signs.filter(({ isFailing }) => isFailing);
     // A witness that does not see the failure cannot date it.
     if (leavesFailedSite(plan) && failing.length === 0) return null;
     // At a failed site, a check that still passes may just not have been probed again.
     const counted = leavesFailedSite(plan) ? signs : failing;
-    const atMs = nowMs - monoMs + Math.min(monoMs, ...counted.map(({ wellAtMonoMs }) => wellAtMonoMs));
-    const seen = verdicts.find((one) => one.site === site);
-    const othersMs = [state.notServed?.sinceMs, seen?.verdict === "down" ? seen.sinceMs : null];
-    if (!Number.isFinite(atMs) || othersMs.some((sinceMs) => sinceMs != null && sinceMs < atMs)) return null;
+    const atMonoMs = Math.min(actsAtMonoMs, ...counted.map(({ wellAtMonoMs }) => wellAtMonoMs));
+    const { nowMs, monoMs } = this.#context.moment;
+    const seen = evaluateSite(config, group, site, this.#context.state.witnesses, state);
+    const othersSawItSooner = [state.notServed?.sinceMs, seen.verdict === "down" ? seen.sinceMs : null].some(
+      (sinceMs) => sinceMs != null && nowMs - sinceMs > monoMs - atMonoMs,
+    );
+    if (!Number.isFinite(atMonoMs) || othersSawItSooner) return null;
     const cacheMs = Math.max(1000 * cacheSeconds(config, group), formerTtlLeftMs(state.formerTtl, nowMs));
-    return { atMs, routedTo: state.routed?.site, cacheMs };
+    return { planAtMs: plan.startedAtMs, atMonoMs, routedTo: state.routed?.site, cacheMs };
   }
 
   #signsOf(input: Input, site: SiteId, counts: (target: TargetConfig) => boolean): Sign[] {
@@ -154,6 +182,10 @@ export class OutageMeter {
 function sinceLastSuccess(state: GroupState, plan: Plan): readonly (Move | Plan)[] {
   const moves = movesOf(state);
   return [...moves.slice(moves.findLastIndex(({ status }) => status === "done") + 1), plan];
+}
+
+function attemptsToAct({ steps }: Plan): number {
+  return steps.reduce((sum, { step, attempt }) => (step === "precheck" ? sum : sum + attempt), 0);
 }
 
 function asksMonitor(probe: ProbeSpec): boolean {

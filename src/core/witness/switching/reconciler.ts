@@ -66,7 +66,7 @@ interface Parts {
   readonly views: Views;
   readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
   readonly gaps: Pick<GapRecords, "ofSwitch">;
-  readonly outages: Pick<OutageMeter, "beforeStep" | "measure">;
+  readonly outages: Pick<OutageMeter, "measure">;
   readonly failsafeMembers: Pick<
     FailsafeMembers,
     "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave"
@@ -495,7 +495,6 @@ export class Reconciler {
         if (this.#parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.#slots.acquire(group, action.key.attempt))
           return this.#due.setWaiting(group.id, false);
-        this.#parts.outages.beforeStep(input, plan, action.key.step);
         return propose({ kind: "begin", key: action.key, leader: this.#context.self });
       case "run":
         return this.#run(action.key, action.deadlineMs, plan, input);

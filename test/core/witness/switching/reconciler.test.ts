@@ -66,7 +66,7 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
     views: new Views(400),
     restarts: { isRestarting: () => false },
     gaps: { ofSwitch: () => undefined },
-    outages: { beforeStep: () => undefined, measure: () => undefined },
+    outages: { measure: () => undefined },
     grantor: { evaluate: () => NO_AGENTS, asking: () => [], reportOf: () => null },
     failsafeMembers: {
       running: () => [],
