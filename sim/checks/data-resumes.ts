@@ -1,4 +1,4 @@
-/** A source that resumes without log that the witnesses knew of gets one line in the history, and no other does (S12). */
+/** Only a source that resumes without log that the witnesses knew of gets a line in the history, once (S12). */
 import { logVersionOf, RESUMED_VERSION } from "../../src/core/model/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
