@@ -9,7 +9,7 @@
 
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { mayStartBypassed } from "../core/agent/bypass.js";
+import { afterRenaming, mayStartBypassed } from "../core/agent/bypass.js";
 import type { GroupMemory, Memory } from "../core/agent/contract.js";
 import { epoch, isCount } from "../core/base/ids.js";
 import type { PeerAgent } from "../core/model/agent.js";
@@ -23,6 +23,11 @@ import { EPOCH_FILE_NAME } from "./host/service-deadline.js";
 /** Where an agent with this data directory keeps its epochs. */
 export function epochPath(directory: string): string {
   return join(directory, EPOCH_FILE_NAME);
+}
+
+/** Where the operator moves the file of an agent that gets a new name or cluster (docs/incidents/restore.md). */
+function setAsidePath(path: string): string {
+  return `${path}.old`;
 }
 
 /** The groups whose gates the leader has let this host bypass. Writes nothing; none if the file cannot be read. */
@@ -39,9 +44,9 @@ export async function newGroups(
   owner: Owner,
   names: readonly string[],
 ): Promise<readonly string[]> {
-  if (!(await exists(epochPath(directory)))) return names;
   const { memory } = await readEpochs(epochPath(directory), owner);
   const known = Object.entries(memory);
+  if (known.length === 0 && !(await exists(epochPath(directory)))) return names;
   // An empty memory is a damaged one, or a standby's under an older release. A removed group may only be renamed.
   const isInDoubt =
     known.length === 0 || known.some(([name, one]) => !names.includes(name) && !mayStartBypassed(one));
@@ -60,7 +65,10 @@ export async function forgetEpochs(
   const { file, memory } = await EpochFile.read(directory, owner);
   const kept = Object.entries(memory).filter(([group]) => !groups.includes(group));
   if (kept.length === Object.keys(memory).length) return;
-  await (kept.length === 0 ? rm(epochPath(directory)) : file.replace(Object.fromEntries(kept)));
+  if (kept.length > 0) return file.replace(Object.fromEntries(kept));
+  // The file that was set aside would bring the groups back.
+  for (const path of [setAsidePath(epochPath(directory)), epochPath(directory)])
+    await rm(path, { force: true });
 }
 
 /** Whether the disk shows that no group has ever had a ticket here. False if the file is damaged. Writes nothing. */
@@ -141,16 +149,24 @@ export class EpochFile {
   }
 }
 
-async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs, "file">> {
-  let text: string;
+/** Null: there is no such file. */
+async function readText(path: string): Promise<string | null> {
   try {
     const info = await stat(path);
     // Reading a pipe would never end; anything that cannot be our file counts as damaged.
     const isOurs = info.isFile() && info.size <= EPOCHS_BYTES_MAX;
-    text = isOurs ? Buffer.from(await readBytes(path)).toString("utf8") : "";
+    return isOurs ? Buffer.from(await readBytes(path)).toString("utf8") : "";
   } catch (thrown) {
-    if ((thrown as { code?: unknown }).code === "ENOENT") return { memory: {}, notice: null };
+    if ((thrown as { code?: unknown }).code === "ENOENT") return null;
     throw storageError(thrown, "read the epochs", path);
+  }
+}
+
+async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs, "file">> {
+  const text = await readText(path);
+  if (text === null) {
+    const former = contentOf((await readText(setAsidePath(path))) ?? "");
+    return { memory: former === null ? {} : afterRenaming(memoryOf(former)), notice: null };
   }
   const found = contentOf(text);
   if (found === null) {
@@ -162,9 +178,13 @@ async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs
   if (!isOwn && Object.keys({ ...found.epochs, ...found.own }).length > 0) {
     throw new StorageError(
       "STORAGE_OTHER_AGENT",
-      `${path} belongs to agent ${found.agent} of cluster ${found.cluster}: give each agent a directory of its own (\`data\` in its file). If the agent was renamed, remove the file`,
+      `${path} belongs to agent ${found.agent} of cluster ${found.cluster}: give each agent a directory of its own (\`data\` in its file). If the agent was renamed, move the file to ${setAsidePath(path)}`,
     );
   }
+  return { memory: memoryOf(found), notice: null };
+}
+
+function memoryOf(found: Content): Memory {
   const memory = Object.entries(found.epochs).map(([group, seen]): [string, GroupMemory] => {
     const ungated = ownValue(found.ungated ?? {}, group);
     const own = epoch(ownValue(found.own, group) ?? 0);
@@ -172,7 +192,7 @@ async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs
     const bypass = { ...(typeof ungated === "boolean" && { ungated }), ...(arePeers(peers) && { peers }) };
     return [group, { seen: epoch(seen), own, ...bypass }];
   });
-  return { memory: Object.fromEntries(memory), notice: null };
+  return Object.fromEntries(memory);
 }
 
 interface Content {

@@ -1,9 +1,9 @@
 /** The highest epochs of an agent: kept over restarts, and a directory that is not its own is refused. */
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { EpochFile } from "../../src/agent/epoch-file.js";
+import { EpochFile, epochPath, forgetEpochs, knowsNoTicket, newGroups } from "../../src/agent/epoch-file.js";
 import { epoch } from "../../src/core/base/ids.js";
 import { StorageError } from "../../src/format/storage-error.js";
 import { EPOCHS_BYTES_MAX } from "../../src/io/limits/host.js";
@@ -113,6 +113,21 @@ test("a start under a wrong name leaves nothing that keeps the right agent out",
     const { file } = await EpochFile.open(directory, OWNER);
     await file.write({ shop: AT_4 });
     assert.deepEqual((await EpochFile.open(directory, OWNER)).memory, { shop: AT_4 });
+  }));
+
+test("a file that was set aside still says which gates have taken effect, until the group leaves", () =>
+  inDirectory(async (directory) => {
+    const { file } = await EpochFile.open(directory, OWNER);
+    await file.write({ shop: AT_4, files: { seen: epoch(0), own: epoch(0), ungated: true } });
+    await rename(epochPath(directory), join(directory, "epochs.json.old"));
+    const renamed = { cluster: "acme2", agent: "a-2" };
+    const gated = { shop: { seen: 0, own: 0, ungated: false } };
+    assert.deepEqual(await newGroups(directory, renamed, ["shop", "files"]), ["files"]);
+    assert.equal(await knowsNoTicket(directory, renamed), false);
+    assert.deepEqual((await EpochFile.open(directory, renamed)).memory, gated);
+    assert.deepEqual((await EpochFile.read(directory, renamed)).memory, gated);
+    await forgetEpochs(directory, renamed, ["shop"]);
+    assert.deepEqual(await newGroups(directory, renamed, ["shop"]), ["shop"]);
   }));
 
 test("a damaged file is reported, and does not keep the site from serving", () =>

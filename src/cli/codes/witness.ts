@@ -43,7 +43,7 @@ const STORAGE: Explained<StorageCode> = {
   ],
   STORAGE_OTHER_AGENT: [
     "the directory belongs to another agent",
-    "give each agent its own `data`, or remove the file if the agent was renamed",
+    "give each agent its own `data`, or move the file to `epochs.json.old` if the agent was renamed",
   ],
   STORAGE_NEWER_FORMAT: ["a newer release wrote the directory, or a snapshot in it", "start that release"],
   STORAGE_NO_PARENT: ["the parent directory does not exist", "create it; is the disk mounted?"],

@@ -5,9 +5,9 @@
  *
  * Invariant: once a host has heard of a ticket and its gate has taken effect, that gate is never bypassed again.
  */
-import type { SiteId } from "../base/ids.js";
+import { epoch, type SiteId } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
-import type { GroupMemory } from "./contract.js";
+import type { GroupMemory, Memory } from "./contract.js";
 
 /** How long a new agent waits for the leader's word. Its disk may be a lost one's replacement, at a standby. */
 export const FIRST_WORD_MS = 5000;
@@ -15,6 +15,17 @@ export const FIRST_WORD_MS = 5000;
 /** Whether a process that finds no gate in effect may start without one. */
 export function mayStartBypassed(memory: GroupMemory | undefined): boolean {
   return memory === undefined || (memory.ungated ?? memory.seen === 0);
+}
+
+/**
+ * What an agent keeps when it or its cluster is renamed. The epochs may start again, but a restored cluster may not
+ * know that a group was enabled, so a gate that has taken effect stays in effect.
+ */
+export function afterRenaming(memory: Memory): Memory {
+  const gated = Object.entries(memory).filter(([, one]) => !mayStartBypassed(one));
+  return Object.fromEntries(
+    gated.map(([group]) => [group, { seen: epoch(0), own: epoch(0), ungated: false }]),
+  );
 }
 
 /** Whether the reply neither allows a bypass nor rules it out, as when a new cluster has no configuration yet. */
