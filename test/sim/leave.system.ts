@@ -5,10 +5,12 @@ import { Dice } from "../../sim/dice.js";
 import type { ClusterShape } from "../../sim/document.js";
 import { beforeEnabling } from "../../sim/enable-rounds.js";
 import { Violation } from "../../sim/violation.js";
-import { FIRST_WORD_MS } from "../../src/core/agent/bypass.js";
+import { afterRenaming, FIRST_WORD_MS } from "../../src/core/agent/bypass.js";
+import type { Memory } from "../../src/core/agent/contract.js";
 import { epoch, siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest } from "../../src/core/model/admin.js";
 import { awaitedAgents } from "../../src/core/model/leave.js";
+import type { State } from "../../src/core/model/state.js";
 import { newConfigRefusal } from "../../src/core/state-machine/apply-config.js";
 import { type Edit, LEASE_MS, Scene, scenario } from "./failsafe-fixture.js";
 
@@ -275,6 +277,27 @@ function addAgain(scene: Scene): void {
   for (const host of scene.hosts.all) host.departures.forget(["shop"]);
 }
 
+const observing: Edit = (config) => beforeEnabling(config, "observe");
+
+/** The witnesses are lost, and the agents start again behind shut gates, with what is `kept` of their epochs. */
+function restartAgents(scene: Scene, kept: (memory: Memory) => Memory): void {
+  scene.stopWitnesses();
+  for (const host of scene.hosts.all) {
+    host.kill();
+    host.memory = kept(host.memory);
+    host.gates.get("shop")?.close();
+    host.start();
+  }
+}
+
+/** What `status` says about the clients, once every gate has stayed shut for a while. */
+function whyShut(scene: Scene): string {
+  scene.world.run(8 * LEASE_MS);
+  assert.deepEqual([bypassed(scene), scene.hosts.open("shop")], ["", []]);
+  const answer = scene.ask({ kind: "status", linearizable: false });
+  return (answer.kind === "status" && answer.status.groups[0]?.clients?.message) || assert.fail("no status");
+}
+
 for (const wasObserved of [false, true])
   scenario(`a backup from between a leave and an add opens no gate; observed: ${wasObserved}`, (seed) => {
     const scene = afterLeave(seed, wasObserved);
@@ -283,21 +306,77 @@ for (const wasObserved of [false, true])
     scene.world.run(2 * LEASE_MS);
     scene.apply(() => scene.whole);
     scene.movesTo("a");
-    scene.stopWitnesses();
-    // The agents of a renamed cluster start without their epochs, behind shut gates.
-    for (const host of scene.hosts.all) {
-      host.kill();
-      host.memory = {};
-      host.gates.get("shop")?.close();
-      host.start();
-    }
-    scene.replaceCluster(backup, (config) => beforeEnabling(config, "observe"));
-    scene.world.run(8 * LEASE_MS);
-    assert.equal(bypassed(scene), "");
+    restartAgents(scene, () => ({}));
+    scene.replaceCluster(backup, observing);
+    assert.match(whyShut(scene), /: run `pointsman enable shop`/);
     scene.apply(() => scene.whole);
     scene.movesTo("a");
     assert.equal(bypassed(scene), "");
   });
+
+/** The first backup does not know the group, and the second is from while it observed. */
+function enabledAfterBackups(seed: number): { scene: Scene; beforeAdd: State; beforeEnable: State } {
+  const scene = new Scene(seed, { tickMs: 50 }, withoutShop);
+  watchBypass(scene.world, scene.hosts);
+  scene.world.outside.serve("shop", siteId("a"));
+  scene.world.run(4 * LEASE_MS);
+  const beforeAdd = scene.state;
+  scene.apply(() => observing(scene.whole));
+  scene.world.run(4 * LEASE_MS);
+  const beforeEnable = scene.state;
+  assert.equal(bypassed(scene), "a-1,b-1");
+  scene.apply(() => scene.whole);
+  scene.movesTo("a");
+  scene.world.run(2 * LEASE_MS);
+  return { scene, beforeAdd, beforeEnable };
+}
+
+for (const how of ["in the first file", "applied later", "without a backup"])
+  scenario(`a restore to a time from before the add opens no gate under a stale file: ${how}`, (seed) => {
+    const { scene, beforeAdd } = enabledAfterBackups(seed);
+    restartAgents(scene, afterRenaming);
+    const isLater = how === "applied later";
+    scene.replaceCluster(how === "without a backup" ? null : beforeAdd, isLater ? withoutShop : observing);
+    if (isLater) scene.apply(() => observing(scene.whole));
+    assert.match(whyShut(scene), /: run `pointsman enable shop`/);
+    scene.apply(() => scene.whole);
+    scene.movesTo("a");
+    assert.equal(bypassed(scene), "");
+  });
+
+scenario("a restored group that was enabled stays shut when it is resumed under a stale file", (seed) => {
+  const { scene, beforeEnable } = enabledAfterBackups(seed);
+  restartAgents(scene, afterRenaming);
+  scene.replaceCluster(beforeEnable, observing);
+  scene.resume();
+  assert.match(whyShut(scene), /: run `pointsman enable shop`/);
+  scene.apply(() => scene.whole);
+  scene.movesTo("a");
+});
+
+scenario("a restored group on hold names each command that it needs in turn", (seed) => {
+  const { scene, beforeEnable } = enabledAfterBackups(seed);
+  restartAgents(scene, afterRenaming);
+  scene.replaceCluster(beforeEnable, observing);
+  assert.match(whyShut(scene), /enabled since, run `pointsman enable shop`, then switch over/);
+  scene.apply(() => scene.whole);
+  assert.match(whyShut(scene), /: run `pointsman switchover shop --to SITE`/);
+  scene.switchover("a");
+  scene.movesTo("a");
+});
+
+scenario("a group that only its agents remember names `resume` once it is enabled", (seed) => {
+  const { scene, beforeAdd } = enabledAfterBackups(seed);
+  scene.switchover("b");
+  scene.movesTo("b");
+  restartAgents(scene, (memory) => memory);
+  scene.replaceCluster(beforeAdd, observing);
+  assert.match(whyShut(scene), /: run `pointsman enable shop`/);
+  scene.apply(() => scene.whole);
+  assert.match(whyShut(scene), /`pointsman resume shop`/);
+  scene.resume();
+  scene.movesTo("b");
+});
 
 scenario("a group that left before a restore is added again without an interruption", (seed) => {
   const scene = afterLeave(seed, false);

@@ -109,6 +109,12 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "added again without an interruption",
     witness("leases/lease-grantor", "keepingBypass(state, own)", "own"),
   ],
+  [
+    "the agents of a renamed cluster forget that a group was enabled",
+    "S1 ShutStaysShut",
+    "from before the add opens no gate",
+    agent("bypass", "=> !mayStartBypassed(one)", "=> false"),
+  ],
 ];
 
 export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({

@@ -64,8 +64,8 @@ function whyWithLeader(
   if (behind !== undefined) return describeBehind(behind, id, site);
   if (state.takeover !== undefined)
     return `the takeover has not given it a primary: run \`sudo pointsman takeover --to ${site}\` again, which says why`;
-  if (state.observed?.isRestored === true)
-    return `the witnesses were restored from a time when it only observed. If it has been enabled since, switch over to the site that served; otherwise run \`pointsman resume ${id}\``;
+  const observed = whyObservedIsShut(group, state);
+  if (observed !== undefined) return observed;
   if (ticket.unconfirmed === true)
     return `the witnesses may have missed a switch, as after a restore. Check that ${ticket.site} was the last primary, then run \`pointsman resume ${id}\``;
   if (hasUnknownFailsafe(state)) {
@@ -74,10 +74,26 @@ function whyWithLeader(
   }
   if (isLastPlanFailed(state))
     return `the switch to ${plan?.to} has failed. Repair what \`pointsman explain ${id}\` shows, then run \`pointsman resume ${id}\``;
-  if (ticket.status === "none") return `it has no primary: run \`pointsman switchover ${id} --to SITE\``;
+  // No switch is accepted while an agent is ahead.
+  const ahead = agentFaults.find(({ seen }) => seen !== undefined)?.message;
+  if (ticket.status === "none")
+    return ahead ?? `it has no primary: run \`pointsman switchover ${id} --to SITE\``;
   const fault = agentFaults.find(({ agent }) => agentsAt(group, site).includes(agent))?.message;
   const trouble = claims.flatMap(({ trouble, data }) => trouble ?? data?.unwritable?.why ?? [])[0];
   return fault ?? `${trouble ?? "its agent has not opened the gate"}: ${explain}`;
+}
+
+/** A switchover is refused under `mode: observe`, and a resume without a hold. */
+function whyObservedIsShut({ id, mode }: GroupConfig, state: GroupState): string | undefined {
+  const enable = `run \`pointsman enable ${id}\``;
+  if (state.observed?.isRestored !== true || state.mode !== "hold")
+    return mode === "observe"
+      ? `it only observes, and its gate has stayed shut, as after a restore: ${enable}, and check the primary that it names`
+      : undefined;
+  const restored = "the witnesses were restored from a time when it only observed";
+  return mode === "observe"
+    ? `${restored}. If it has been enabled since, ${enable}, then switch over to the site that served; otherwise run \`pointsman resume ${id}\``
+    : `${restored}: run \`pointsman switchover ${id} --to SITE\` with the site that served`;
 }
 
 /** Continues the news that a group's primary is down. A leaving group never fails over, and that cannot be undone. */
