@@ -67,6 +67,8 @@ class DataCheck {
   readonly #sourceless = new Set<Host>();
   /** The group has been removed since its source last took writes, so another site may count as having more. */
   #wasRemoved = false;
+  /** The epochs of the sources that were replaced in that time. An agent that is cut off still reports on one. */
+  readonly #overtaken = new Set<number | undefined>();
   readonly #window = new SetbackWindow();
   /** By site: its last setback, whichever of its servers had the log then. */
   readonly #setbacks = new Map<string | undefined, number>();
@@ -208,6 +210,7 @@ class DataCheck {
     this.#wasRemoved ||= isSourceUnwatched(group);
     this.#leaseMs = Math.max(this.#leaseMs, leaseTerms(config.timings).leaseMs);
     const { plan, source } = group;
+    if (this.#wasRemoved && source?.epoch !== epoch) this.#overtaken.add(epoch);
     this.#lossBytes = Math.max(plan?.status === "done" ? 0 : this.#lossBytes, settings.data?.lossBytes ?? 0);
     if (plan?.acceptsLoss === true) this.#forced.add(plan.to);
     const database = this.#databases.find(({ site }) => site === source?.site);
@@ -258,8 +261,8 @@ class DataCheck {
       this.#heardAtMs = database.machine.agenda.nowMs;
       if (input.kind === "reply") this.#window.onHeard(this.#heardAtMs - this.#leaseMs);
     }
-    const isBehind = effects.some(
-      (effect) => effect.kind === "report" && effect.report.groups.some(({ data }) => data?.behind),
+    const behind = effects.flatMap((effect) =>
+      effect.kind === "report" ? effect.report.groups.flatMap(({ data }) => data?.behind ?? []) : [],
     );
     const reply =
       input.kind === "reply" ? input.reply.groups.find(({ group }) => group === this.#id) : undefined;
@@ -267,14 +270,14 @@ class DataCheck {
       reply?.data?.source?.token &&
       reply.renewed !== null &&
       database?.mayAcknowledge &&
-      !isBehind &&
+      behind.length === 0 &&
       this.#group?.reached?.wasRemoved !== true
     )
       this.#wasRemoved = false;
     if (reply !== undefined && reply.data?.source === undefined) this.#sourceless.add(host);
     else if (reply !== undefined && database?.state === "primary") this.#sourceless.delete(host);
     if (
-      isBehind &&
+      behind.some(({ epoch }) => !this.#overtaken.has(epoch)) &&
       !hadSetback &&
       !this.#isLogBroken &&
       !this.#wasRemoved &&
