@@ -8,6 +8,7 @@ import { World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
+import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { NO_GROUPS } from "../../src/core/model/status-filter.js";
 import { Renderer } from "../../src/dashboard/server/renderer.js";
 import type { Frame, GroupView } from "../../src/dashboard/server/view.js";
@@ -22,11 +23,12 @@ export async function cluster(
   shape: Partial<ClusterShape> = {},
   isObserved = false,
   more: Partial<ClusterConfig> = {},
+  release = THIS_RELEASE,
 ) {
   const plain = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
   const groups = plain.groups.map((group) => ({ ...group, mode: isObserved ? "observe" : group.mode }));
   const config = { ...plain, groups, ...more };
-  const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
+  const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5], release });
   const hosts = new Hosts(world);
   if (shape.dataLoss !== undefined) probeDatabases(world, hosts);
   hosts.hasDirectPath = shape.relayedOnly !== true;

@@ -4,6 +4,9 @@ import { type TestContext, test } from "node:test";
 import { MoveOutages } from "../../sim/checks/move-outage.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads } from "../../sim/world.js";
+import type { DrainResult } from "../../src/cli/render/drain-site.js";
+import type { DrillResult } from "../../src/cli/render/drill.js";
+import { OUTAGE_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { movesOf } from "../../src/core/model/move.js";
 import { describeOutage } from "../../src/core/model/move-outage.js";
 import { cluster } from "../cli/simulated-cluster.js";
@@ -165,6 +168,29 @@ test("a leader that takes over in mid-move counts from before its election", asy
   world.crash(world.processes.find(leads) ?? assert.fail());
   world.run(10_000);
   scene.assertTight(1000);
+});
+
+test("under an older log version, programs still get a number, and people no bound", async (context) => {
+  const { groups } = documentOf({ ...SMALL_CLUSTER, agents: 1 });
+  const more = { groups: groups.map((group) => ({ ...group, route: [] })) };
+  const { printed } = await cluster(context, {}, false, more, {
+    ...THIS_RELEASE,
+    logVersion: OUTAGE_VERSION - 1,
+  });
+  const { there, back }: DrillResult = JSON.parse(await printed("drill shop --json"));
+  const drained: DrainResult = JSON.parse(await printed("drain-site a --json"));
+  for (const move of [there, back, drained.groups[0]])
+    assert.deepEqual([typeof move?.outageMs, move?.outage], ["number", undefined]);
+  assert.match(await printed("drain-site a --back"), / unknown +moved\n/);
+  assert.match(await printed("drill shop"), /without service +unknown +unknown\n/);
+});
+
+test("a drain gives programs and people the stored figure", async (context) => {
+  const { printed, moves } = await begin(context, {}, true);
+  const { groups }: DrainResult = JSON.parse(await printed("drain-site a --json"));
+  const outage = moves().at(-1)?.outage ?? assert.fail();
+  assert.deepEqual([groups[0]?.outage, groups[0]?.outageMs], [outage, outage.upToMs]);
+  assert.match(await printed("drain-site a --back"), / up to 3\d s +moved\n/);
 });
 
 const UNKNOWN: Record<string, (scene: Scene) => Promise<void>> = {

@@ -7,7 +7,7 @@
  */
 import { once } from "node:events";
 import type { Command } from "commander";
-import { readFailover, readOutage, reworded } from "../../core/model/legacy-text.js";
+import { afterMove, readFailover, reworded } from "../../core/model/legacy-text.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { messageOf } from "../../runtime/failure.js";
 import type { Cli } from "../../text/terminal.js";
@@ -170,7 +170,7 @@ function instructions(lab: Lab, cli: Cli): string {
 }
 
 /**
- * Words an audit record as `status` would: the end of a failover becomes its outcome. The demo has two sites, so a
+ * Words an audit record as a notification would: the end of a failover becomes its outcome. The demo has two sites, so a
  * failover always leaves it without a standby.
  */
 function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): AuditRecord {
@@ -178,7 +178,6 @@ function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): Audit
   const [group, from, to] = readFailover(decision?.message ?? "");
   if (record.kind !== "plan_done" || decision === undefined || group === undefined)
     return { ...record, message: reworded(record.message) };
-  const outage = readOutage(record.message);
-  const outcome = `${group} failed over to ${to}${outage === undefined ? "" : `: ${outage}`}`;
+  const outcome = `${group} failed over to ${to}${afterMove(reworded(record.message)) ?? ""}`;
   return { ...record, message: `${outcome}. No standby until ${from} returns.` };
 }

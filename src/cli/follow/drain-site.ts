@@ -9,6 +9,7 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { runningPlan } from "../../core/model/group.js";
+import { outageMsOf } from "../../core/model/move.js";
 import { describeOutage } from "../../core/model/move-outage.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -81,10 +82,9 @@ export async function drainSite(
       options,
       cli,
     );
-    for (const { group, problem, outageMs } of rows) {
+    for (const { group, problem, outage } of rows) {
       const words =
-        problem ??
-        `moved to ${unit.to}${outageMs === null ? "" : `, ${describeOutage({ upToMs: outageMs })}`}`;
+        problem ?? `moved to ${unit.to}${outage === undefined ? "" : `, ${describeOutage(outage)}`}`;
       say(`${at + 1}/${movable.length} ${group}: ${words}`);
     }
     groups.push(...rows);
@@ -263,8 +263,15 @@ async function measured(client: AdminClient, row: DrainedGroup, epochBefore: num
   for (const deadline = Deadline.in(10 * POLL_MS); deadline.leftMs > 0; await sleep(POLL_MS / 5)) {
     const { moves = [], kept = true } = (await client.moves({ group: row.group }).catch(() => null)) ?? {};
     const last = moves.findLast(({ epoch, to }) => epoch > epochBefore && to === row.to);
-    if (last !== undefined)
-      return { ...row, tookMs: last.endedAtMs - last.startedAtMs, outageMs: last.outage?.upToMs ?? null };
+    if (last !== undefined) {
+      const { startedAtMs, endedAtMs, outage } = last;
+      return {
+        ...row,
+        tookMs: endedAtMs - startedAtMs,
+        outageMs: outageMsOf(last),
+        ...(outage && { outage }),
+      };
+    }
     if (!kept) break;
   }
   return row;

@@ -13,6 +13,7 @@ import { PART_CHECKS } from "../../core/model/clients.js";
 import { fitnessAt } from "../../core/model/diagnose.js";
 import { currentStep } from "../../core/model/group.js";
 import { DRILL_REASON } from "../../core/model/legacy-text.js";
+import { outageMsOf } from "../../core/model/move.js";
 import { describeOutage } from "../../core/model/move-outage.js";
 import type { GroupState, Plan } from "../../core/model/state.js";
 import { Deadline } from "../../io/net/deadline.js";
@@ -197,11 +198,7 @@ class Drill {
     });
     if (move === null)
       throw new CliError(EXIT.unknown, "admin_no_answer", `no witness has the times of the move to ${to}`);
-    const measured = {
-      ...move,
-      tookMs: move.endedAtMs - move.startedAtMs,
-      outageMs: move.outage?.upToMs ?? null,
-    };
+    const measured = { ...move, tookMs: move.endedAtMs - move.startedAtMs, outageMs: outageMsOf(move) };
     this.#moves.push(measured);
     if (!reached)
       throw new CliError(EXIT.unfinished, "plan_failed", `the move to ${to} did not succeed: ${message}`);

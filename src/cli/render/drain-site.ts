@@ -1,6 +1,6 @@
 /** The report of `pointsman drain-site`. */
 
-import { formatBound } from "../../core/model/move-outage.js";
+import { formatBound, type MoveOutage } from "../../core/model/move-outage.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { plural, span } from "../../text/words.js";
@@ -15,8 +15,10 @@ export interface DrainedGroup {
   readonly problem: string | null;
   /** Null if it was not moved, or the witnesses do not record times. */
   readonly tookMs: number | null;
-  /** The move's `outage.upToMs`; null if it has none. */
+  /** See `outageMsOf` in core/model/move.ts; null like `tookMs`. */
   readonly outageMs: number | null;
+  /** As in the move. */
+  readonly outage?: MoveOutage;
 }
 
 /** The result; also its JSON form. */
@@ -41,7 +43,7 @@ export function cannotMoveLine({ group, problem }: DrainedGroup): string {
 export function renderDrain(result: DrainResult, paint: Paint): string {
   const shown = printable(result);
   const time = (ms: number | null): string => (ms === null ? "-" : span(ms));
-  const rows = shown.groups.map(({ group, from, to, outcome, problem, tookMs, outageMs }) => {
+  const rows = shown.groups.map(({ group, from, to, outcome, problem, tookMs, outage }) => {
     const words = {
       cannot_move: "cannot move",
       failed: "failed",
@@ -50,12 +52,13 @@ export function renderDrain(result: DrainResult, paint: Paint): string {
       moved: "moved",
     };
     const text = `${words[outcome]}${problem === null ? "" : `: ${problem}`}`;
+    const noFigure = outcome === "moved" ? "unknown" : "-";
     return [
       group,
       from ?? "-",
       to ?? "-",
       time(tookMs),
-      outageMs === null ? "-" : `up to ${formatBound(outageMs)}`,
+      outage === undefined ? noFigure : `up to ${formatBound(outage.upToMs)}`,
       { text, paint: problem === null ? paint.green : paint.red },
     ];
   });

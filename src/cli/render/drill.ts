@@ -15,7 +15,7 @@ import type { MeasuredOutage } from "../follow/client-outage.js";
 export interface DrillMove extends Move {
   /** From the decision to the end of the move. Unit: ms. */
   readonly tookMs: number;
-  /** The move's `outage.upToMs`; null if it has none. */
+  /** See `outageMsOf`; null if the move failed. Unit: ms. */
   readonly outageMs: number | null;
   /** Set once the TTL has passed. Null: the witness missed part of the time. Absent: there is no client check. */
   clients?: MeasuredOutage | null;
@@ -47,8 +47,8 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     ["whole move", ...moves.map(({ tookMs }) => span(tookMs))],
     [
       "without service",
-      ...moves.map(({ outageMs }) => ({
-        text: outageMs === null ? "unknown" : `up to ${formatBound(outageMs)}`,
+      ...moves.map(({ outage }) => ({
+        text: outage === undefined ? "unknown" : `up to ${formatBound(outage.upToMs)}`,
         paint: paint.bold,
       })),
     ],

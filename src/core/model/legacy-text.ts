@@ -164,9 +164,6 @@ export function readFailover(decision: string): string[] {
 
 export const namesEpoch = (decision: string, epoch: number): boolean => decision.includes(`epoch ${epoch},`);
 
-/** The time without service in the record of a move's end, as `describeOutage` worded it. */
-export const readOutage = (done: string): string | undefined => /up to .* without service.*$/.exec(done)?.[0];
-
 /** A step's record without the description of its plan. */
 export const withoutPlan = (message: string): string => message.slice(message.indexOf("): ") + 3);
 

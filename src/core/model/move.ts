@@ -62,6 +62,26 @@ export function movesOf({ moves = [] }: GroupState): Move[] {
   return moves.flatMap((text) => readMove(text) ?? []);
 }
 
+/** From the decision, or the end of the drain, until the traffic was moved and the service ran; null if it failed. */
+export function switchMsOf({ status, startedAtMs, steps, coldStart }: Move): number | null {
+  if (status !== "done") return null;
+  const endOf = (...names: readonly string[]): number | null =>
+    steps.findLast(({ step }) => names.includes(step))?.finishedAtMs ?? null;
+  const fromMs = endOf("drain") ?? startedAtMs;
+  return Math.max(
+    0,
+    (endOf("precheck", "fence", "promote", "route", ...(coldStart ? ["verify"] : [])) ?? fromMs) - fromMs,
+  );
+}
+
+/**
+ * The JSON field `outageMs`, which programs expect of every successful move. If no bound is stored, as under an older
+ * log version, it is the time of the steps. That may be too short, so no text shows it.
+ */
+export function outageMsOf(move: Move): number | null {
+  return move.outage?.upToMs ?? switchMsOf(move);
+}
+
 /** Whether a step has begun that may have changed something. */
 export function hasActed({ steps }: Pick<Move | Plan, "steps">): boolean {
   return steps.some(({ step, attempt }) => step !== "precheck" && attempt > 0);

@@ -502,7 +502,7 @@ test("the description of a move is taken off its records, and off no other", () 
     const rest = legacy.afterMove(legacy.reworded(message));
     return rest === undefined || epoch !== 2 ? [] : [`${kind}${rest.slice(0, 17)}`];
   });
-  assert.deepEqual(rests, ["decision, by policy: site", "plan_done"]);
+  assert.deepEqual(rests, ["decision, by policy: site", "plan_done; up to 31 s with"]);
 });
 
 test("whoever asked for a leave is found, and nobody in a hold", () => {

@@ -15,7 +15,7 @@ import {
   type TargetConfig,
 } from "../../model/config.js";
 import { leaseTerms } from "../../model/lease.js";
-import { type Move, readMove } from "../../model/move.js";
+import { readMove, switchMsOf } from "../../model/move.js";
 import type { Outage } from "../../model/readiness.js";
 import type { GroupState } from "../../model/state.js";
 import { failoverBound } from "./failover-bound.js";
@@ -43,18 +43,6 @@ const measured = memoize((texts: readonly string[]): readonly MoveTimes[] => {
   }
   return times;
 });
-
-/** From the decision, or the end of the drain, until the traffic was moved and the service ran; null if it failed. */
-function switchMsOf({ status, startedAtMs, steps, coldStart }: Move): number | null {
-  if (status !== "done") return null;
-  const endOf = (...names: readonly string[]): number | null =>
-    steps.findLast(({ step }) => names.includes(step))?.finishedAtMs ?? null;
-  const fromMs = endOf("drain") ?? startedAtMs;
-  return Math.max(
-    0,
-    (endOf("precheck", "fence", "promote", "route", ...(coldStart ? ["verify"] : [])) ?? fromMs) - fromMs,
-  );
-}
 
 const boundsOf = memoize((config: ClusterConfig) =>
   memoize((group: GroupConfig) => failoverBound(config, group)),
