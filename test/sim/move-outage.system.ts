@@ -31,7 +31,7 @@ async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, ha
     assert.equal(moves().at(-1)?.outage?.upToMs, upToMs);
     assert.ok(upToMs - trueMs <= slackMs, `${upToMs} ms for ${trueMs} ms`);
   };
-  return { ...scene, moves, assertTight };
+  return Object.assign(scene, { moves, assertTight });
 }
 
 type Scene = Awaited<ReturnType<typeof begin>>;
@@ -73,6 +73,41 @@ for (const [name, play] of Object.entries(CASES))
       for (const text of texts.map((one) => one?.replace(/\s+/g, " ")))
         assert.ok(text?.includes(describeOutage(outage)), text);
     });
+
+const SETUPS: Record<string, Partial<ClusterShape>> = {
+  "no agents": { agents: 0 },
+  "a client check": { client: true },
+  "either of two agents": { agents: 2, anyAgent: true },
+  "a cold standby": { cold: "refused" },
+  "a database": { dataLoss: "none" },
+  "checks that confirm": { confirmMs: 100 },
+};
+
+for (const [name, shape] of Object.entries(SETUPS))
+  test(`with ${name}, every move has a figure, except the first switch`, async (context) => {
+    const scene = await begin(context, shape);
+    const { world, hosts, moves, command } = scene;
+    const isDone = (count: number) => assert.ok(scene.happens(() => moves().length > count, 20_000));
+    await command("switchover shop --to b");
+    isDone(1);
+    world.run(5000);
+    await command("switchover shop --to a");
+    isDone(2);
+    // The failure comes before the checks have had much time to pass.
+    killService(scene);
+    isDone(3);
+    world.outside.set("shop/a/web", "up");
+    world.run(8000);
+    world.outside.set("shop/b/web", "silent");
+    for (const host of hosts.all) if (host.site === "b") host.powerOff();
+    world.crash(world.processes.find(leads) ?? assert.fail());
+    world.runUntil(() => world.processes.some(leads), 10_000);
+    isDone(4);
+    assert.deepEqual(
+      moves().map(({ kind, outage }) => `${kind} ${outage !== undefined}`),
+      ["initial false", "switchover true", "switchover true", "failover true", "failover true"],
+    );
+  });
 
 test("two groups that fail over one after the other keep their own figures", async (context) => {
   const scene = await begin(context, { groups: 2 });
