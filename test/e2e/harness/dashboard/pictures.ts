@@ -71,7 +71,7 @@ try {
   await open("/groups/mail");
   await take("failed", "What to do");
   await open("/groups/shop/moves/2");
-  await take("move", "Clients were without service");
+  await take("move", "Clients spent up to");
   if (all !== undefined) {
     await page.pdf({ path: join(folder, "move.pdf"), format: "A4" });
     for (const [view, text] of [
