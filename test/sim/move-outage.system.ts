@@ -124,6 +124,24 @@ test("two groups that fail over one after the other keep their own figures", asy
   );
 });
 
+for (const [together, failed, isDependent] of [
+  ["chain", "shop", true],
+  ["chain", "mail", false],
+  ["with", "shop", false],
+] as const)
+  test(`a healthy group that is taken along has a figure: ${together}, ${failed} fails`, async (context) => {
+    const { world, command } = await begin(context, { groups: 2, together, agents: 0 });
+    await command(`hold ${failed} --reason wait`);
+    world.outside.set(`${failed}/a/web`, "refused");
+    world.run(10_000);
+    await command(`resume ${failed}`);
+    world.run(5000);
+    const { groups } = world.process("w-b").witness?.state ?? assert.fail();
+    const { kind, outage } = groups[failed === "shop" ? "mail" : "shop"]?.plan ?? assert.fail();
+    assert.equal(kind, "failover");
+    assert.equal((outage ?? assert.fail("no figure")).upToMs >= 10_000, isDependent);
+  });
+
 test("the command that waits and the notification give the stored figure", async (context) => {
   const { world, printed, moves } = await begin(context, { notify: true });
   const texts: string[] = [];

@@ -103,4 +103,10 @@ export const GAPS: readonly Mutant[] = [
     ),
     breaks: "S7 OutageNeverChanges",
   },
+  wrongFigure(
+    "GP14",
+    "a group's time without service leaves out the failure of one that it depends on",
+    "chain, shop fails",
+    witness("switching/outage-meter", "comesAfter(config, plan.group, id)", "false"),
+  ),
 ];

@@ -10,6 +10,7 @@ import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
 import { type Detector, evaluateSite } from "../../health/health.js";
 import {
+  type ClusterConfig,
   cacheSeconds,
   findGroup,
   isRequiredOfPrimary,
@@ -17,12 +18,14 @@ import {
   type TargetConfig,
   targetKey,
 } from "../../model/config.js";
+import { lookup } from "../../model/group.js";
 import { agentsAt, leaseTerms, needsOneAgent } from "../../model/lease.js";
 import { logVersionOf, OUTAGE_VERSION } from "../../model/log-version.js";
 import { hasActed, type Move, movesOf } from "../../model/move.js";
 import { formerTtlLeftMs, type MoveOutage } from "../../model/move-outage.js";
 import { leavesFailedSite } from "../../model/primary-checks.js";
 import type { GroupState, Plan } from "../../model/state.js";
+import { comesAfter, setOf } from "../../model/together.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { GapRecords } from "../leases/gap-records.js";
 import type { FailureAges } from "../views/failure-ages.js";
@@ -106,10 +109,27 @@ export class OutageMeter {
           to !== plan.to && steps.some(({ step, attempt }) => step === "route" && attempt > 0),
       );
     const cacheMs = haveNamesMoved ? roundUp(Math.max(start.cacheMs, 1000 * cacheSeconds(config, group))) : 0;
+    const atMonoMs = Math.min(start.atMonoMs, ...this.#predecessorStarts(config, plan, start));
+    if (!Number.isFinite(atMonoMs)) return undefined;
     const endedAgoMs = last.by === self ? moment.nowMs - last.finishedAtMs : 0;
     // A step's time is that of the tick before it.
-    const switchMs = roundUp(monoMs - endedAgoMs + config.timings.tickMs - start.atMonoMs);
+    const switchMs = roundUp(monoMs - endedAgoMs + config.timings.tickMs - atMonoMs);
     return { upToMs: switchMs + cacheMs, ...(cacheMs > 0 && { cacheMs }) };
+  }
+
+  /** A group's checks may pass while one that it depends on has failed. Minus infinity: that start is unknown. */
+  #predecessorStarts(config: ClusterConfig, plan: Plan, own: Start): number[] {
+    return this.#movingWith(config, plan)
+      .filter((id) => comesAfter(config, plan.group, id))
+      .map((id) => this.#starts.get(id))
+      .map((start) => (start != null && start.planAtMs >= own.planAtMs ? start.atMonoMs : -Infinity));
+  }
+
+  /** The other groups whose plans were decided together with this one. */
+  #movingWith(config: ClusterConfig, { group, index }: Plan): string[] {
+    return setOf(config, group)
+      .map(({ id }) => id)
+      .filter((id) => id !== group && lookup(this.#context.state.groups, id)?.plan?.index === index);
   }
 
   /** A time before the commit of the entry that a follower is applying; minus infinity if the entry may be old. */
@@ -131,13 +151,14 @@ export class OutageMeter {
     if (site === undefined || plan.kind === "initial" || state.ticket.unconfirmed) return null;
     const signs = this.#signsOf(input, site, isRequiredOfPrimary);
     const failing = signs.filter(({ isFailing }) => isFailing);
+    const seen = evaluateSite(config, group, site, this.#context.state.witnesses, state);
+    const isTakenAlong = seen.verdict !== "down" && this.#movingWith(config, plan).length > 0;
     // A witness that does not see the failure cannot date it.
-    if (leavesFailedSite(plan) && failing.length === 0) return null;
+    if (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong) return null;
     // At a failed site, a check that still passes may just not have been probed again.
     const counted = leavesFailedSite(plan) ? signs : failing;
     const atMonoMs = Math.min(actsAtMonoMs, ...counted.map(({ wellAtMonoMs }) => wellAtMonoMs));
     const { nowMs, monoMs } = this.#context.moment;
-    const seen = evaluateSite(config, group, site, this.#context.state.witnesses, state);
     const othersSawItSooner = [state.notServed?.sinceMs, seen.verdict === "down" ? seen.sinceMs : null].some(
       (sinceMs) => sinceMs != null && nowMs - sinceMs > monoMs - atMonoMs,
     );
