@@ -191,6 +191,21 @@ test("a rollback's figure includes the move that failed, and no caches if the na
   scene.assertTight(1000);
 });
 
+test("without agents, a rollback's figure counts from the failed move's drain", async (context) => {
+  const scene = await begin(context, { agents: 0, fence: true });
+  const { world, moves } = scene;
+  world.outside.hookMs.set("promote", 800);
+  world.outside.hooks.set("promote", "fails");
+  await scene.command("switchover shop --to b");
+  assert.ok(scene.happens(() => scene.report().group.plan?.kind === "rollback", 20_000));
+  world.outside.hooks.delete("promote");
+  world.run(5000);
+  const [failed, rollback] = moves().slice(-2);
+  const drainedAtMs = failed?.steps.find(({ step }) => step === "drain")?.finishedAtMs ?? assert.fail();
+  const backAtMs = rollback?.steps.find(({ step }) => step === "promote")?.finishedAtMs ?? assert.fail();
+  assert.ok((rollback?.outage?.upToMs ?? 0) >= backAtMs - drainedAtMs);
+});
+
 test("a TTL that was lowered counts until the caches have dropped it", async (context) => {
   const scene = await begin(context, {}, true);
   const { world, moves } = scene;

@@ -81,7 +81,7 @@ export const GAPS: readonly Mutant[] = [
   wrongFigure(
     "GP11",
     "a rollback's time without service leaves out the move that failed",
-    "a rollback's figure",
+    "without agents, a rollback's figure",
     witness(
       "switching/outage-meter",
       'moves.slice(moves.findLastIndex(({ status }) => status === "done") + 1)',
