@@ -119,7 +119,7 @@ test("a drill moves there and back, and says where the group stands when it cann
         assert.equal(exit, 0, stderr);
         assert.match(
           stdout,
-          /a → b +b → a\n +precheck .*\n +promote .*\n +route .*\n +verify .*\n +whole move .*\n\nWhat clients saw was not measured/,
+          /a → b +b → a\n +precheck .*\n +promote .*\n +route .*\n +verify .*\n +whole move .*\n +without service +up to .* up to .*\n\nWhat clients saw was not measured/,
         );
         assert.match(stdout, /good is primary at a again.*\nIf the primary failed now:\n {2}ready: b/);
         const { moves } = await client.moves({ group: "good" });

@@ -79,6 +79,7 @@ const SETUPS: Record<string, Partial<ClusterShape>> = {
   "a client check": { client: true },
   "either of two agents": { agents: 2, anyAgent: true },
   "a cold standby": { cold: "refused" },
+  "a cold standby and no agents": { cold: "refused", agents: 0, oneCheck: false },
   "a database": { dataLoss: "none" },
   "checks that confirm": { confirmMs: 100 },
 };
@@ -236,6 +237,22 @@ test("a leader that takes over in mid-move counts from before its election", asy
   world.crash(world.processes.find(leads) ?? assert.fail());
   world.run(10_000);
   scene.assertTight(1000);
+});
+
+test("a leader that was paused during the failure counts from its last good probe", async (context) => {
+  const shape = { agents: 0, oneCheck: true };
+  const { timings } = documentOf({ ...SMALL_CLUSTER, ...shape });
+  const patient = { ...timings, electionMinMs: 4000, electionMaxMs: 5000, viewTimeoutMs: 10_000 };
+  const { world, report } = await cluster(context, shape, false, { timings: patient });
+  const leader = world.processes.find(leads) ?? assert.fail();
+  world.pause(leader);
+  world.outside.set("shop/a/web", "silent");
+  world.run(3000);
+  world.resume(leader);
+  world.run(5000);
+  const { kind, outage } = report().group.plan ?? assert.fail();
+  assert.equal(kind, "failover");
+  assert.ok((outage?.upToMs ?? 0) >= 3000 + TTL_MS, JSON.stringify(outage));
 });
 
 test("under an older log version, programs still get a number, and people no bound", async (context) => {

@@ -170,8 +170,8 @@ function instructions(lab: Lab, cli: Cli): string {
 }
 
 /**
- * Words an audit record as a notification would: the end of a failover becomes its outcome. The demo has two sites, so a
- * failover always leaves it without a standby.
+ * Words an audit record as a notification would: the end of a failover becomes its outcome. The demo has two sites,
+ * so a failover always leaves it without a standby.
  */
 function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): AuditRecord {
   const decision = earlier.findLast(({ kind, epoch }) => kind === "decision" && epoch === record.epoch);

@@ -109,4 +109,10 @@ export const GAPS: readonly Mutant[] = [
     "chain, shop fails",
     witness("switching/outage-meter", "comesAfter(config, plan.group, id)", "false"),
   ),
+  wrongFigure(
+    "GP15",
+    "a leader that was paused cannot date the failure",
+    "a leader that was paused",
+    witness("switching/outage-meter", "isFailing || isOverdue", "isFailing"),
+  ),
 ];

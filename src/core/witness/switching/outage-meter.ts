@@ -2,9 +2,9 @@
  * Measures a move's time without service (model/move-outage.ts). No decision depends on it.
  *
  * The start is fixed with the first step that changes anything, because later evidence misleads: the old service may be
- * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds. Each witness
- * fixes it by its own evidence and clock, since any may lead at the end, and cluster time loses some time with each
- * change of leader. Without evidence for either end there is no figure.
+ * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds. Each
+ * witness fixes it by its own evidence and clock, since any may lead at the end, and cluster time loses some time with
+ * each change of leader. Without evidence for either end there is no figure.
  */
 import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
@@ -45,6 +45,8 @@ interface Parts {
 /** What this witness knows of one check or agent of a site. */
 interface Sign {
   readonly isFailing: boolean;
+  /** Good news is overdue, as after this witness was paused. That may hide a failure, but does not show one. */
+  readonly isOverdue?: boolean;
   /** When it last showed that clients were served; minus infinity if it never did. */
   readonly wellAtMonoMs: number;
 }
@@ -58,8 +60,8 @@ interface Start {
   readonly cacheMs: number;
 }
 
-/** An agent whose last good report is older than this many intervals may have stopped serving. */
-const MISSED_REPORTS = 2;
+/** An agent or check that was last well more than this many intervals ago is overdue. */
+const MISSED_INTERVALS = 2;
 const RESOLUTION_MS = 100;
 
 export class OutageMeter {
@@ -150,7 +152,7 @@ export class OutageMeter {
     const site = movesOf(state).findLast(({ status }) => status === "done")?.to;
     if (site === undefined || plan.kind === "initial" || state.ticket.unconfirmed) return null;
     const signs = this.#signsOf(input, site, isRequiredOfPrimary);
-    const failing = signs.filter(({ isFailing }) => isFailing);
+    const failing = signs.filter(({ isFailing, isOverdue }) => isFailing || isOverdue);
     const seen = evaluateSite(config, group, site, this.#context.state.witnesses, state);
     const isTakenAlong = seen.verdict !== "down" && this.#movingWith(config, plan).length > 0;
     // A witness that does not see the failure cannot date it.
@@ -170,7 +172,7 @@ export class OutageMeter {
   #signsOf(input: Input, site: SiteId, counts: (target: TargetConfig) => boolean): Sign[] {
     const { group, state } = input;
     const targets = group.sites.find((one) => one.site === site)?.targets.filter(counts) ?? [];
-    const checks = targets.flatMap(({ id, probe }): Sign | [] => {
+    const checks = targets.flatMap(({ id, probe, intervalMs }): Sign | [] => {
       const key = targetKey(group.id, site, id);
       if (state.newChecks?.includes(key) || this.#parts.failureAges.isOutvoted(key)) return [];
       const { failingSinceMs = null, wellMs = -Infinity } = this.#parts.detector.timesOf(key) ?? {};
@@ -178,19 +180,22 @@ export class OutageMeter {
       if (probe.kind === "heartbeat" && !isFailing) return [];
       // A monitoring server may report a failure any time after it began.
       if (asksMonitor(probe)) return isFailing ? { isFailing, wellAtMonoMs: -Infinity } : [];
-      return { isFailing, wellAtMonoMs: wellMs };
+      const isOverdue =
+        Number.isFinite(wellMs) && this.#context.monoMs - wellMs > MISSED_INTERVALS * intervalMs;
+      return { isFailing, isOverdue, wellAtMonoMs: wellMs };
     });
     return [...checks, ...this.#agentSigns(input, site)];
   }
 
   #agentSigns({ config, group }: Input, site: SiteId): Sign[] {
-    const sinceMonoMs = this.#context.monoMs - MISSED_REPORTS * leaseTerms(config.timings).renewEveryMs;
+    const sinceMonoMs = this.#context.monoMs - MISSED_INTERVALS * leaseTerms(config.timings).renewEveryMs;
     const signs = agentsAt(group, site).flatMap((agent): Sign | [] => {
       const { isServing, isSpare, atMonoMs } = this.#parts.gaps.servingOf(agent, group.id);
       if (isSpare && agentsAt(group, site).length > 1) return [];
       // The tick allows for the time that even the fastest report takes to arrive.
       return {
-        isFailing: !isServing || atMonoMs < sinceMonoMs,
+        isFailing: !isServing,
+        isOverdue: atMonoMs < sinceMonoMs,
         wellAtMonoMs: atMonoMs - config.timings.tickMs,
       };
     });
