@@ -326,7 +326,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await assertFitsPhone();
 
     await page.getByRole("link", { name: /^Follow/ }).click();
-    await headline("shop is being moved from a to b");
+    await headline("shop is NOT SERVED");
+    await sees(/shop is being moved from a to b/);
     await button("Abort: too late").waitFor();
     await page.emulateMedia({ colorScheme: "dark" });
     await assertAccessible();
