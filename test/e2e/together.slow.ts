@@ -287,7 +287,7 @@ test("drain-site and back with 20 groups, one of which cannot move", async (t) =
         stdout,
         /^g9 cannot move: site b is down.*\n1\/17 g1: moved to b, up to [\d.]+ m?s without service\n/,
       );
-      assert.equal(stdout.match(/^ +\w+ +a +b +[\d.]+ m?s +[\d.]+ m?s +moved$/gm)?.length, 19);
+      assert.equal(stdout.match(/^ +\w+ +a +b +[\d.]+ m?s +up to [\d.]+ m?s +moved$/gm)?.length, 19);
       assert.match(stdout, /19 of 20 groups moved away from a\. It is under maintenance, but NOT empty/);
       assertOrder(journal());
       assert.match((await run("status")).stdout, /site a has been under maintenance since .*new switches/);
