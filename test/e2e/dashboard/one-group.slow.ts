@@ -55,6 +55,6 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   assert.match(stdout, /^shop is NOT SERVED.*NO LEADER.*sudo pointsman takeover --to a.*b +was up +DOWN/s);
 
   await cluster.kill("w-a");
-  await headline(/^At [\d:]+: No leader.*shop is NOT SERVED/);
+  await headline(/^At [\d:]+: shop is NOT SERVED\. No leader/);
   assert.equal(await page.locator(".icon.fine").count(), 0);
 });
