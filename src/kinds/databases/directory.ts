@@ -11,6 +11,7 @@ const END_OF_INPUT = "pointsman-end-of-input";
 interface Owner {
   readonly name: string;
   readonly uid: number;
+  readonly gid: number;
   readonly home: string;
   /** Put before a command, it runs that command as the owner. */
   readonly prefix: readonly string[];
@@ -70,7 +71,13 @@ export class DataDirectory {
     // Debian's server reads its TLS key through a supplementary group.
     const become =
       uid === process.getuid?.() ? [] : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups"];
-    this.#owner = { name, uid, home, prefix: [...become, "env", "-C", "/", `HOME=${home}`] };
+    this.#owner = {
+      name,
+      uid,
+      gid: Number(gid),
+      home,
+      prefix: [...become, "env", "-C", "/", `HOME=${home}`],
+    };
     return this.#owner;
   }
 

@@ -9,8 +9,34 @@ const FULL_BYTES = 2 ** 20;
 /** A disk is short of room if it has less than both. */
 const NEARLY_FULL = { share: 0.05, bytes: 2 ** 30 };
 const WARNING = { share: 0.1, bytes: 20 * 2 ** 30 };
-/** The file loses its name at once, and is gone before it reaches the disk. PostgreSQL's backups skip such a name. */
-const TRIAL = `exec 3>"$0/pgsql_tmp.pointsman"; rm "$0/pgsql_tmp.pointsman"; head -c ${FULL_BYTES} /dev/zero >&3`;
+/**
+ * Writes as the given user, and prints the code of any error. A file that had a name, however briefly, would change the
+ * directory, and so fail a `tar` that is reading it. No shell can make a file without one (O_TMPFILE), and neither can
+ * every file system; PostgreSQL's backups skip the name that is then used.
+ */
+const TRIAL = `
+const [fs, { errno }] = [require("node:fs"), require("node:os").constants];
+const [directory, user, uid, gid] = process.argv.slice(1);
+if (process.getuid() !== Number(uid)) {
+  process.initgroups(user, Number(gid));
+  process.setgid(Number(gid));
+  process.setuid(Number(uid));
+}
+function open() {
+  try {
+    return fs.openSync(directory, 0o20000000 | fs.constants.O_DIRECTORY | fs.constants.O_WRONLY, 0o600);
+  } catch (error) {
+    if (error.code !== "ENOTSUP") throw error;
+    const file = fs.openSync(directory + "/pgsql_tmp.pointsman", "w", 0o600);
+    fs.unlinkSync(directory + "/pgsql_tmp.pointsman");
+    return file;
+  }
+}
+try {
+  fs.writeFileSync(open(), Buffer.alloc(${FULL_BYTES}));
+} catch (error) {
+  console.log(error.errno === -errno.EDQUOT ? "EDQUOT" : (error.code ?? error.message));
+}`;
 
 /** A disk that is not known to be fine. `short`: it will soon be full. `unknown`: it cannot be examined. */
 export interface DiskFinding {
@@ -55,19 +81,20 @@ export async function tryDisks(directories: readonly string[]): Promise<DiskFind
     // Root has no quota, and `examineDisks` reports a directory that cannot be reached.
     if (found === null || found.uid === 0 || tried.has(found.dev)) continue;
     tried.add(found.dev);
-    try {
-      const { prefix } = await new DataDirectory(directory, `${found.uid}`).owner();
-      await run("a trial write", [...prefix, "sh", "-ec", TRIAL, directory]);
-    } catch (error) {
-      const { message } = error as Error;
-      if (/quota exceeded/i.test(message)) findings.push(finding("failed", directory, "is over its quota"));
-      else if (message.includes("No space left")) findings.push(finding("failed", directory, "is full"));
-      // In the agent's sandbox, healthy disks are mounted read-only.
-      else if (!message.includes("Read-only file system"))
-        findings.push(finding("unknown", directory, `cannot be examined: ${message}`));
-    }
+    const code = await tryWrite(directory, found.uid).catch((error: Error) => error.message);
+    if (code === "EDQUOT") findings.push(finding("failed", directory, "is over its quota"));
+    else if (code === "ENOSPC") findings.push(finding("failed", directory, "is full"));
+    // In the agent's sandbox, healthy disks are mounted read-only.
+    else if (code !== "" && code !== "EROFS")
+      findings.push(finding("unknown", directory, `cannot be examined (${code})`));
   }
   return findings;
+}
+
+/** Resolves with the code of the error; empty if there is none. */
+async function tryWrite(directory: string, owner: number): Promise<string> {
+  const { name, uid, gid } = await new DataDirectory(directory, `${owner}`).owner();
+  return run("a trial write", [process.execPath, "-e", TRIAL, "--", directory, name, `${uid}`, `${gid}`]);
 }
 
 /** For the preflight check, which warns while there is still time. `known`: what a running agent has found. */

@@ -37,3 +37,25 @@ test("a linked log disk counts, and a sandbox's read-only mount does not", {
     "the disk of data is full; the disk of data/log cannot be examined (ELOOP)",
   );
 });
+
+test("the trial writes as the owner, and a backup that reads the directory meanwhile sees no change", {
+  skip: skipWithoutNetns(),
+}, (t) => {
+  const cwd = temporaryDirectory("disks");
+  t.after(() => removeDirectory(cwd));
+  const trial = `import("${DISKS}").then((it) => it.tryDisks(["data"])).then((it) => console.log(it[0]?.why ?? "fine"))`;
+  // The pipe keeps tar inside the directory until the trial is over.
+  const script = `chmod 755 .; mkdir data; mount -t tmpfs -o size=4m,uid=65534,mode=700 data data
+    fallocate -l 2M data/x
+    { tar -cf - data || echo "tar failed" >&3; } | { head -c 1; "$0" -e "$1" >&3; cat; } > /dev/null
+    ls -A data
+    chmod 500 data; "$0" -e "$1"
+    chmod 700 data; fallocate -l 1500K data/y; "$0" -e "$1"`;
+  const words = ["--mount", "sh", "-ec", `exec 3>&1; ${script}`, process.execPath, trial];
+  assert.deepEqual(execFileSync("unshare", words, { cwd, encoding: "utf8" }).trim().split("\n"), [
+    "fine",
+    "x",
+    "the disk of data cannot be examined (EACCES)",
+    "the disk of data is full",
+  ]);
+});
