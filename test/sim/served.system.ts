@@ -111,6 +111,16 @@ for (const [what, serving] of Object.entries(SERVICES)) {
     story.isPagedSoon("gate");
   });
 
+  scenario(`an agent that is stopped under a hold pages despite the failsafe, with ${what}`, (seed) => {
+    const scene = serving(seed);
+    const story = new Story(scene);
+    scene.hold();
+    scene.host("a-1").stop();
+    story.isPaged("gate");
+    scene.host("a-1").start();
+    story.recovers();
+  });
+
   scenario(`the gates that a restore has shut page, with ${what}`, (seed) => {
     const scene = serving(seed);
     const story = new Story(scene);

@@ -49,13 +49,20 @@ interface Place {
   readonly verdict: SiteVerdict | undefined;
 }
 
+interface Heard {
+  readonly report: AgentReport;
+  readonly atMonoMs: number;
+  /** The term in which this witness led then; null: it did not lead. */
+  readonly ledTerm: number | null;
+}
+
 export class ServiceParts {
   readonly #context: WitnessContext;
   readonly #detector: Pick<Detector, "ownProbes" | "failsafesHeard">;
   readonly #data: DataWatch;
   readonly #failureAges: FailureAges;
   /** By agent: its latest report, direct or relayed. */
-  readonly #heard = new Map<string, { readonly report: AgentReport; readonly atMonoMs: number }>();
+  readonly #heard = new Map<string, Heard>();
 
   constructor(context: WitnessContext, { detector, data, failureAges }: Observer) {
     this.#context = context;
@@ -65,11 +72,11 @@ export class ServiceParts {
   }
 
   onReport(report: AgentReport): void {
-    const { state, monoMs } = this.#context;
+    const { state, monoMs, isLeader, role } = this.#context;
     const last = this.#heard.get(report.agent)?.report;
     if (last?.incarnation === report.incarnation && report.seq <= last.seq) return;
     if (state.config !== null && listedAgents(state.config).has(report.agent))
-      this.#heard.set(report.agent, { report, atMonoMs: monoMs });
+      this.#heard.set(report.agent, { report, atMonoMs: monoMs, ledTerm: isLeader ? role.term : null });
   }
 
   /** The parts that the group has. The first that fails is the cause of the others' failures. */
@@ -174,13 +181,21 @@ export class ServiceParts {
     const { panel, former } = failsafeOf(state);
     const { lease, ungated, unconfirmed } = state.ticket;
     const isLeased = lease !== undefined && ungated === undefined && unconfirmed !== true;
-    const mayServeUnheard =
-      !isLeased || state.leave !== undefined || panel !== undefined || former.length > 0;
+    const hasFailsafe = panel !== undefined || former.length > 0;
+    const mayGoOn = hasFailsafe && !agents.every((agent) => this.#hasStopped(agent, group.id));
+    const mayServeUnheard = !isLeased || state.leave !== undefined || mayGoOn;
     if (!this.#context.isLeader || mayServeUnheard) return false;
     return agents.every((agent) => {
       const key = targetKey(group.id, site, agentTarget(agent));
       return verdict?.targets.some(({ target, verdict }) => target === key && verdict === "down");
     });
+  }
+
+  /** The agent last told this leader that it has no lease and wants none, and the failsafe only prolongs a lease. */
+  #hasStopped(agent: string, group: string): boolean {
+    const heard = this.#heard.get(agent);
+    const claim = heard?.ledTerm === this.#context.role.term ? claimsOf(heard.report).get(group) : undefined;
+    return claim?.serving === null && claim.renew === null && claim.ungated !== true;
   }
 
   #database(place: Place): Evidence {
