@@ -122,9 +122,11 @@ function addPrimary(found: Conditions, report: GroupReport): void {
   const site = primaryOf(report);
   const verdict = sites.find((one) => one.site === site)?.verdict;
   const unlessMoving = plan?.status === "running" || standing.action === "switch" ? NOTICE : {};
+  // The hold is the alarm, and pages nobody.
+  const unlessExpected = report.clients?.expected === "restart" ? NOTICE : unlessMoving;
   if (sites.length > 0 && sites.every((one) => one.verdict === "down")) found.add("all_down", null);
   else if (site === null) found.add("no_primary", null, unlessMoving);
-  else if (verdict === "down") found.add("primary_down", { site }, unlessMoving);
+  else if (verdict === "down") found.add("primary_down", { site }, unlessExpected);
   else if (verdict !== "up") {
     const first = readiness?.obstacles.find(isOrdinary);
     const hasLasted = readiness?.state === "not_ready" && first?.code === PRIMARY_UNKNOWN;

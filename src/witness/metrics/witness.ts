@@ -262,7 +262,7 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
     gauge(
       "group_needs_attention",
       "1 when something is wrong and Pointsman is not fixing it; `pointsman explain` says why.",
-      each(({ standing }) => standing.noteworthy),
+      each(({ standing, clients }) => standing.noteworthy && clients?.expected !== "restart"),
     ),
     gauge(
       "group_readiness",

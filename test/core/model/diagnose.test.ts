@@ -95,3 +95,15 @@ test("changed records that cannot be written are a problem, but no alarm", async
   assert.deepEqual(reports.map(hasProblem), [false, true]);
   assert.deepEqual(reports.flatMap(alarmsOf), []);
 });
+
+test("a database's restart under a hold is not critical, but its host's loss is", async (context) => {
+  const { world, primary, command, report } = await cluster(context, { dataLoss: "none", client: true });
+  await command("hold shop --reason patch");
+  primary.databases.get("shop")?.database.shutDown();
+  world.run(20_000);
+  assert.equal(report().sites[0]?.verdict, "down");
+  assert.deepEqual(alarmsOf(report()), ["warning on_hold"]);
+  primary.powerOff();
+  world.run(20_000);
+  assert.equal(alarmsOf(report())[0], "critical primary_down");
+});
