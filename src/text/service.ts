@@ -41,7 +41,9 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
   const suspected = (evidence: string): Unserved => ({ group: group.id, verdict: VERDICTS[1], evidence });
   if (clients?.isInterrupted) return suspected(clients.message);
   const probe = ownProbes?.find(({ site }) => site === (group.ticket.site ?? group.observed?.site));
-  return probe?.opinion === "down"
+  // A witness that reaches no site at all is more likely cut off itself.
+  const reachesAny = status.groups.some((one) => one.ownProbes?.some(({ opinion }) => opinion === "up"));
+  return probe?.opinion === "down" && reachesAny
     ? suspected(`${status.witness} sees its last primary, ${probe.site}, down (${withoutOdds(probe.text)})`)
     : null;
 }

@@ -65,3 +65,16 @@ test("no takeover is advised while the primary serves, or when no site is lost",
     }
   }
 });
+
+test("a witness that is cut off from every site does not guess at an outage", async (context) => {
+  const { world, printed } = await cluster(context);
+  world.network.impose("w-b", ANYWHERE, { cut: true });
+  world.network.impose(ANYWHERE, "w-b", { cut: true });
+  world.run(15_000);
+  assert.match(await printed("status"), /a +was up +DOWN: .*\n +b +was up +DOWN/);
+  for (const line of ["status", "status --check"]) {
+    const text = await printed(line);
+    assert.match(text, /no leader/i);
+    assert.doesNotMatch(text, /not served/i);
+  }
+});
