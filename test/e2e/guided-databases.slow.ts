@@ -65,7 +65,7 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
           .succeeds();
         assert.equal((await pidAtA()) !== before, database.restarts);
         observed = await stateOf(a, database);
-        await answering(a, line).succeeds();
+        assert.doesNotMatch(await answering(a, line).succeeds(), /warning:.*site b/);
         await invite.succeeds();
       });
       await act(t, "the standby needs the password, and consent to move its database aside", async () => {

@@ -60,8 +60,8 @@ const ANSWER_MS = 3_000;
 
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Runs all checks. Findings never cause a rejection. */
-export async function checkAgent(file: string): Promise<AgentCheck> {
+/** Runs all checks. Findings never cause a rejection. `isFirst`: the other sites have yet to be set up. */
+export async function checkAgent(file: string, isFirst = false): Promise<AgentCheck> {
   const loaded = await loadAgentConfig(file);
   if (loaded.kind === "refused") {
     const nothing = { agent: null, site: null, host: [], witnesses: [], groups: [] };
@@ -82,7 +82,7 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   const units = checkServices(config, witnesses.some(({ isUp }) => isUp) ? stops : null);
   const host = [
     ...found,
-    ...(await Promise.all([...balancers, ...watches, ...units, checkDatabases(config)])).flat(),
+    ...(await Promise.all([...balancers, ...watches, ...units, checkDatabases(config, isFirst)])).flat(),
     ...checkCertificate(tls),
     ...listen,
   ];
@@ -202,7 +202,7 @@ function holdings({
 }
 
 /** `pointsman agent check` for `database`: the server's settings, and what it needs of systemd. */
-async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
+async function checkDatabases(config: AgentConfig, isFirst: boolean): Promise<HostFinding[]> {
   const databases = await openDatabases(config);
   const findings: HostFinding[] = [];
   for (const resources of config.groups) {
@@ -213,12 +213,12 @@ async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
       { message: messageOf(thrown) },
     ]);
     const faults = [
-      ...(await database.check(null)),
+      ...(await database.check(null, isFirst)),
       ...(await passwordCautions(resources.database)),
       ...(await diskWarnings(await database.directories())),
     ];
     // Only a running agent learns the group's `loss`.
-    const more = (await database.check(true)).filter(
+    const more = (await database.check(true, isFirst)).filter(
       (one) => !faults.some(({ message }) => message === one.message),
     );
     const found = [

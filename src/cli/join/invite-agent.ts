@@ -2,8 +2,8 @@
 import { isMap } from "yaml";
 import { type SiteId, siteId } from "../../core/base/ids.js";
 import { type StatusReport, unknownGroupText } from "../../core/model/admin.js";
-import { findGroup, type GroupConfig } from "../../core/model/config.js";
-import { agentsAt, allAgents, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
+import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
+import { agentsAt, agentTarget, allAgents, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
 import type { Ticket } from "../../core/model/state.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
@@ -104,6 +104,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         keepsCertificate: isFurther,
         isObserved: mode === "observe",
         isStandby,
+        isFirst: groups.every((one) => isFirstSite(view.status, one, site)),
       };
     },
     async admit() {
@@ -283,4 +284,13 @@ function nextSteps(
     `${id} cannot fail over until every agent of site ${bare.site} runs.`,
     `Next: pointsman invite agent ${words.filter(Boolean).join(" ")}`,
   ];
+}
+
+function isFirstSite({ groups }: StatusReport, group: GroupConfig, own: SiteId): boolean {
+  const sites = groups.find((one) => one.group.id === group.id)?.sites ?? [];
+  const reporting = sites.filter(({ site, targets }) => {
+    const keys = agentsAt(group, site).map((agent) => targetKey(group.id, site, agentTarget(agent)));
+    return targets.some(({ target, verdict }) => keys.includes(target) && verdict === "up");
+  });
+  return group.mode === "observe" && reporting.every(({ site }) => site === own);
 }

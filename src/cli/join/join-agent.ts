@@ -13,7 +13,7 @@ import { ownAddresses } from "../../config/host-config.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { formatProblem } from "../../schema/problem.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { checkAgent } from "../check/agent.js";
+import { type AgentCheck, checkAgent } from "../check/agent.js";
 import { checkHost } from "../check/agent-host.js";
 import { renderAgentCheck } from "../render/agent-check.js";
 import { setUpUnits } from "../setup/agent-units.js";
@@ -57,9 +57,10 @@ export async function joinAgent(
     await setUpUnits(config, () => undefined);
   if (text !== null) await machine.install(file, text, "everyone");
   await joiner.ask("admit");
-  let check = await checkAgent(file);
+  const look = (): Promise<AgentCheck> => checkAgent(file, offer.isFirst);
+  let check = await look();
   // The other witnesses apply the configuration a moment later.
-  for (let tries = 0; !check.ok && tries < 2; tries++) check = await sleep(1000).then(() => checkAgent(file));
+  for (let tries = 0; !check.ok && tries < 2; tries++) check = await sleep(1000).then(look);
   const andUnits =
     offer.groups[0]?.managed?.units === undefined ? "" : ", and its units do not start at boot";
   if (!check.ok)

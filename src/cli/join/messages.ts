@@ -66,6 +66,8 @@ export interface AgentOffer extends CommonOffer {
   readonly isObserved?: boolean;
   /** Agents guard all its groups at other sites, so its gate can be shut before it starts. */
   readonly isStandby: boolean;
+  /** Its groups only observe, and no agent of another site reports on them yet. */
+  readonly isFirst?: boolean;
 }
 
 export interface Traffic {

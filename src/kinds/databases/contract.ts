@@ -53,8 +53,11 @@ export interface Database {
   directories(): Promise<readonly string[]>;
   /** Ends soon after `signal`, unless that would damage the data. */
   run(job: DataJob, signal: AbortSignal): Promise<JobOutcome>;
-  /** What is missing, each with the line to add. `isSynchronous`: the group has `loss: none`; null if unknown. */
-  check(isSynchronous: boolean | null): Promise<readonly HostFault[]>;
+  /**
+   * What is missing, each with the line to add. `isSynchronous`: the group has `loss: none`; null if unknown.
+   * `isFirst`: the other sites have yet to be set up, so it does not try to log in there.
+   */
+  check(isSynchronous: boolean | null, isFirst?: boolean): Promise<readonly HostFault[]>;
   /** Why it cannot keep `loss: none`, as a short clause; null: it can. With a reason, no `sync` job names a site. */
   readonly whyAsynchronous: string | null;
   /** A command that ends all writes at once. It is run as root when the lease ends, even if the agent is dead. */

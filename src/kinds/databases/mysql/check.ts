@@ -54,7 +54,7 @@ export function requireDistinct(ours: State, theirs: State, site: SiteId): void 
   );
 }
 
-export async function check(server: Server, reportsDown: boolean): Promise<HostFault[]> {
+export async function check(server: Server, reportsDown: boolean, isFirst: boolean): Promise<HostFault[]> {
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) =>
     void faults.push({
@@ -129,8 +129,9 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
       ours?.upstream
         ? ours.upstream.site === site && ours.upstream.isReceiving
         : (ours?.replicas.length ?? 0) >= server.others.length;
+    const others = isFirst ? [] : server.others;
     await Promise.all(
-      server.others.map((site) => attempt(site, isLinked(site), (remote) => checkSite(site, remote))),
+      others.map((site) => attempt(site, isLinked(site), (remote) => checkSite(site, remote))),
     );
   } catch (error) {
     add((error as Error).message, true);

@@ -145,11 +145,11 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     }
   }
 
-  async check(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
+  async check(isSynchronous: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
     const startMs = performance.now();
     if (startMs < this.#passed.untilMs) return this.#passed.cautions;
     // The witnesses know from the readings which servers are down, but `agent check` has no readings.
-    const faults = await check(this.#server, isSynchronous === null);
+    const faults = await check(this.#server, isSynchronous === null, isFirst);
     const tookMs = performance.now() - startMs;
     if (faults.every(isCaution) && tookMs > SLOW_CHECK_MS)
       this.#passed = { untilMs: startMs + 10 * tookMs, cautions: faults };

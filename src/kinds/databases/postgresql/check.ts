@@ -35,6 +35,7 @@ export async function check(
   server: Server,
   sql: Session,
   isSynchronous: boolean | null,
+  isFirst = false,
 ): Promise<HostFault[]> {
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => {
@@ -99,7 +100,7 @@ export async function check(
     };
     const [cautions] = await Promise.all([
       settings === null ? [] : differences(server, settings["in_hot_standby"] === "on"),
-      ...server.others.map((site) => checkSite(site).catch(unchecked(`site ${site}`))),
+      ...(isFirst ? [] : server.others).map((site) => checkSite(site).catch(unchecked(`site ${site}`))),
     ]);
     for (const caution of cautions) add(caution, "caution");
   } catch (error) {

@@ -117,8 +117,8 @@ export class Postgresql extends Driver implements Database {
     }
   }
 
-  check(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
-    return check(this.#server, this.#reader.session, isSynchronous);
+  check(isSynchronous: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
+    return check(this.#server, this.#reader.session, isSynchronous, isFirst);
   }
 
   describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {

@@ -41,7 +41,7 @@ export function unmetSettings(settings: Fields): (readonly [name: string, wanted
     .map(([name, [wanted = ""]]) => [name, wanted]);
 }
 
-export async function check(server: Server, signal: AbortSignal): Promise<HostFault[]> {
+export async function check(server: Server, signal: AbortSignal, isFirst: boolean): Promise<HostFault[]> {
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
   const cautions = new Set<string>();
@@ -100,7 +100,9 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
           );
       })
       .catch((error) => addFailure(error, server.place.site)),
-    ...server.others.map((site) => checkSource(site).catch((error) => addFailure(error, site))),
+    ...(isFirst ? [] : server.others).map((site) =>
+      checkSource(site).catch((error) => addFailure(error, site)),
+    ),
   ]);
   for (const message of [...cautions].sort())
     faults.push({ code: "database_caution", message, blocks: false });

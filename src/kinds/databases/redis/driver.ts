@@ -203,8 +203,8 @@ export class Redis extends Driver implements Database {
     });
   }
 
-  check(): Promise<readonly HostFault[]> {
-    return scoped(abortAfter(5000), (signal) => check(this.#server, signal));
+  check(_isSynchronous?: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
+    return scoped(abortAfter(5000), (signal) => check(this.#server, signal, isFirst));
   }
 
   async describeLeave(): Promise<LeaveNotes> {
