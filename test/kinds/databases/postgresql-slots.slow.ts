@@ -118,6 +118,23 @@ alone("the slot of an existing standby is no fault until the agent has replaced 
   assert.match(found, /^slot dc2 is unused, and holds back log.*pg_drop_replication_slot\('dc2'\)/);
 });
 
+alone("a standby that was given another slot returns to its own", async ({ a, b }) => {
+  await a.lead();
+  await b.join(a);
+  await a.sql("SELECT pg_create_physical_replication_slot('dc2', true)");
+  await b.sql("ALTER SYSTEM SET primary_slot_name = 'dc2'");
+  await b.sql(RELOAD);
+  const streamsThrough = async (slot: string): Promise<boolean> =>
+    (await b.sql("SELECT slot_name FROM pg_stat_wal_receiver WHERE status = 'streaming'")) === slot;
+  await until("it uses that slot", () => streamsThrough("dc2"));
+  await until("the primary objects", async () => (await a.database.read()).impostors?.length === 1);
+  // The core orders a rejoin for a standby that follows nobody.
+  assert.equal((await b.database.read()).following, undefined);
+  await b.join(a);
+  assert.ok(await streamsThrough("pointsman_b"));
+  assert.equal((await a.database.read()).impostors, undefined);
+});
+
 const NEWEST = { skip: skipWithoutServer(BINS[18]) };
 
 test(

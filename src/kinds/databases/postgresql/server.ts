@@ -47,9 +47,8 @@ export class Server extends Installation {
   readonly sql: Session = this.local();
   /** SQL, in pg_stat_replication: what equals `slotOf` the site that streams. */
   readonly streamName: string = "application_name";
-  /** SQL, in pg_stat_wal_receiver: it is connected as its current settings say. */
-  readonly isUpstream: string = `slot_name = current_setting('primary_slot_name')
-  AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))`;
+  /** SQL, in pg_stat_wal_receiver: it is connected as its current settings say, and through its site's slot. */
+  readonly isUpstream: string;
   /** Whether synchronous_standby_names is the agent's to set, apart from holding commits. */
   readonly ownsStandbyNames: boolean = true;
   /** How an operator changes a setting. */
@@ -71,6 +70,8 @@ export class Server extends Installation {
     super(config);
     this.place = place;
     this.others = otherSites(config, place);
+    this.isUpstream = `slot_name = '${slotOf(place.site)}' AND slot_name = current_setting('primary_slot_name')
+  AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))`;
   }
 
   local({ onlyReads = false } = {}): Session {
