@@ -14,7 +14,7 @@ import {
   withoutHoldReason,
   withoutPrimaryDown,
 } from "../core/model/legacy-text.js";
-import type { TargetVerdict } from "../core/model/observation.js";
+import type { SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import type { Obstacle } from "../core/model/readiness.js";
 import { isUnbuilt } from "../core/model/unbuilt-standby.js";
 import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
@@ -145,7 +145,7 @@ function groupLines(
       ? [
           ...policyLines(withShortReasons(report), status, paint),
           ...readinessLines(withShortReasons(report), status, paint, isStandbyShown, said),
-          ...checkLines(report, status, (one) => isAgentShown(one, report, said)).map(paint.yellow),
+          ...checkLines(report, status, (one) => isShownAbove(one, report, said)).map(paint.yellow),
         ]
       : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
     ...(isFailsafeShown ? [] : failsafeLines(report, status, paint)),
@@ -173,14 +173,25 @@ function isAgent({ target }: TargetVerdict): boolean {
   return target.includes(`/${agentTarget("")}`);
 }
 
-/** Whether a group above has shown that this agent is silent. */
-function isAgentShown(target: TargetVerdict, { group }: GroupReport, said: Said): boolean {
+/** The sites at which none of the group's checks and agents answers. */
+function lostSites({ sites }: GroupReport): SiteVerdict[] {
+  const isSilent = (one: TargetVerdict): boolean => one.verdict === "down" && one.answer === undefined;
+  return sites.filter(({ targets }) => {
+    const needed = targets.filter(({ required }) => required);
+    return needed.some(isAgent) && needed.every(isSilent);
+  });
+}
+
+/** Whether a group above has shown that this agent is silent, or that the check's whole site is lost. */
+function isShownAbove(target: TargetVerdict, report: GroupReport, said: Said): boolean {
   const isSame = (one: TargetVerdict): boolean =>
     isAgent(one) &&
     one.verdict === "down" &&
     one.answer === undefined &&
     shortTarget(one.target) === shortTarget(target.target);
-  const above = [...said.values()].filter((one) => one.group.id !== group.id);
+  const above = [...said.values()].filter((one) => one.group.id !== report.group.id);
+  const lost = lostSites(report).find(({ targets }) => targets.includes(target))?.site;
+  if (above.flatMap(lostSites).some(({ site }) => site === lost)) return true;
   return isSame(target) && above.some(({ sites }) => sites.some(({ targets }) => targets.some(isSame)));
 }
 
@@ -285,7 +296,12 @@ function readinessLines(
   const when = needsApproval || outage === null ? "after your approval" : formatExpected(outage);
   const answer = state === "ready" ? `ready: would fail over to ${to} ${when}` : first;
   const problems = obstacles.length > 0 ? [first, ...rest] : rest;
-  const key = problems.join("\n");
+  const lost = lostSites(report).map(({ site }) => site);
+  // What follows from a lost site differs only in the names of each group's agents.
+  const reasons = [...obstacles, ...readiness.warnings].map(({ code, message }) =>
+    code === "failsafe_unavailable" && lost.length > 0 ? `${code} ${lost}` : message,
+  );
+  const key = [state, ...reasons].join("\n");
   const earlier = problems.length > 0 ? said.get(key) : undefined;
   if (problems.length > 0 && earlier === undefined) said.set(key, report);
   const label = obstacles.length === 0 ? "warning" : state === "pending" ? "not ready yet" : "NOT READY";

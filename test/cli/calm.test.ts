@@ -1,6 +1,7 @@
 /** Lines that once frightened or misled: a calm system reads calm, and an incident says each thing once. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { renderEnabling } from "../../src/cli/render/enable.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
@@ -37,6 +38,19 @@ test("a lost site is described once, and its database is not called writable", a
   assert.match(text, /NOT SYNCHRONOUS now: only b has the newest writes/);
   for (const one of [text, await printed("status -v"), await printed("explain shop")])
     assert.doesNotMatch(one, /is writable|last role was primary/);
+});
+
+test("a lost site is described once, although each group has agents of its own", async (context) => {
+  const shape = { groups: 2, tickMs: 50 };
+  const { groups } = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
+  const own = groups.map((one, at) => JSON.parse(JSON.stringify(one).replace(/\b([ab])-1/g, `$1-${at + 1}`)));
+  const { world, hosts, printed } = await cluster(context, shape, false, { groups: own });
+  for (const host of hosts.all.filter(({ site }) => site === "a")) host.powerOff();
+  world.crash(world.process("w-a"));
+  world.network.impose("site a", ANYWHERE, { cut: true });
+  world.run(20_000);
+  const text = await printed("status");
+  assert.match(text, /a-1 is silent.*\nGROUP .*\n +NOT READY: the same as for shop\ncluster/);
 });
 
 test("a standby that `enable` has yet to copy is a step of the setup, not a fault", async (context) => {

@@ -170,6 +170,16 @@ describe("history", () => {
       assert.deepEqual(await shown(flag), { places: "1 2 3 4 5 6 7", stderr: "" });
   });
 
+  it("shows a step only if it has not succeeded", async () => {
+    backend.records = ["done", "failed [hook_failed]"].map((outcome, at) => ({
+      ...record(at + 1, 0),
+      kind: "step_finished",
+      step: "promote",
+      message: `failover of shop to b (epoch 2): promote ${outcome}: the hook has ended`,
+    }));
+    assert.match((await run(["history", "-a", address])).stdout, /^.*promote failed.*\n$/);
+  });
+
   it("counts only shown records towards the limit, with every filter", async () => {
     const newest = await shown("-n", "2");
     assert.equal(newest.places, "3 5");

@@ -4,7 +4,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeLoss } from "../../core/model/data-text.js";
-import { namesRequester, readObservation, reworded } from "../../core/model/legacy-text.js";
+import { isStepDone, namesRequester, readObservation, reworded } from "../../core/model/legacy-text.js";
 import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
 import { describeOutage } from "../../core/model/move-outage.js";
 import type { AuditRecord } from "../../core/model/state.js";
@@ -37,7 +37,7 @@ export function registerHistory(program: Command, cli: Cli): void {
       parsePlace,
     )
     .option("-n, --limit <count>", "maximum number of records", parseLimit, 100)
-    .option("-d, --details", "also show observations, evidence and hook output", false)
+    .option("-d, --details", "also show observations, every step, evidence and hook output", false)
     .addOption(
       new Option(
         "--moves",
@@ -70,7 +70,7 @@ export function registerHistory(program: Command, cli: Cli): void {
       cli.note(group === undefined ? "no records" : `no records of group ${group}`);
     if (page.more) cli.note(moreRemark(since === null, page.records));
     if (!isWhole && answer.records.some(isDetail))
-      cli.note("to see each witness's observations and the start of each step too, add --details");
+      cli.note("to see each witness's observations and every step too, add --details");
   });
 }
 
@@ -84,7 +84,9 @@ function mainRecords(all: HistoryPage, query: HistoryQuery): HistoryPage {
   return { records, more, truncatedBeforeIndex: reachesBack ? all.truncatedBeforeIndex : null };
 }
 
-function isDetail({ kind, message }: AuditRecord): boolean {
+function isDetail(record: AuditRecord): boolean {
+  const { kind, message } = record;
+  if (kind === "step_finished") return isStepDone(record);
   return kind === "step_begun" || (kind === "observation" && readObservation(message) !== null);
 }
 

@@ -209,6 +209,7 @@ export function reworded(text: string): string {
     .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered probes)/g, "no answer: ")
     .replace(/\b(agent \S+) has not reported for \d+ ms/g, "$1 is silent")
     .replace(/\bis not heard of(?=; what it saw)/g, "is silent")
+    .replace(/(?<=\bwitness \S+ )is heard again/g, "is reporting")
     .replace(/\b(is reporting, but) has let no traffic in for [\d.]+ \w+/g, "$1 lets no traffic in")
     .replace(
       /, a healthy target on this path \([^()]*\) does that at most once in \de\d+/g,

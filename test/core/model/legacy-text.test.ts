@@ -452,6 +452,7 @@ test("observations and the changes of a witness are read back from their records
     const { message } = recordOf(log, "witness", command);
     assert.deepEqual(legacy.readWitnessChange(message), { witness: WITNESS, counts: command === view });
     assert.equal(legacy.reworded(message).includes("is silent"), command === stale);
+    assert.doesNotMatch(legacy.reworded(message), /heard again/, "the same record follows a first start");
     assert.equal(legacy.readObservation(message), null);
   }
 });
