@@ -394,7 +394,7 @@ scenario("an agent that has seen a higher epoch is not ready, and `resume` moves
   standby.memory = { shop: { ...(standby.memory["shop"] ?? assert.fail()), seen: epoch(2002) } };
   standby.start();
   assert.match(untilObstacle(scene, "agent_ahead"), /b-1 has seen later switches .*`pointsman resume shop`/);
-  assert.match(refusal(scene, "b"), /epoch 2002/);
+  assert.match(refusal(scene, "b"), /b-1 has seen later switches .*`pointsman resume shop`/);
   scene.resume();
   untilReady(scene);
   scene.world.outside.set("shop/a/web", "refused");
