@@ -98,13 +98,21 @@ export class Control {
   readonly #copy = copyWith([]);
   readonly #known = new Map<string, Promise<Search>>();
   /** What it trips on without a mutant. */
-  readonly unplanted = new Map<string, Found>();
+  readonly unplanted = new Map<string, Pick<Found, "checker">>();
 
   /** The findings of a search that are the mutant's doing. */
   async withoutUnplanted(arena: ArenaName, search: Search): Promise<Search> {
     const found: Found[] = [];
     for (const one of search.found) if (await this.#isClean(arena, one.seed)) found.push(one);
     return { runs: search.runs, found };
+  }
+
+  /** Whether the written test passes without a mutant. One that fails anyway proves nothing. */
+  async passes({ file, name }: Failed): Promise<boolean> {
+    const pattern = name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+    const failed = await playWritten(this.#copy.path, [], `${file}.`, `^${pattern}$`);
+    if (failed !== null) this.unplanted.set(`written ${file}`, { checker: failed.name });
+    return failed === null;
   }
 
   async #isClean(arena: ArenaName, seed: number): Promise<boolean> {

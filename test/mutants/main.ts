@@ -71,10 +71,12 @@ async function isStillCaught(
       const { found } = await control.withoutUnplanted(arena, await playSeed(path, arena, seed));
       if (found.length > 0) return true;
     }
-  if (known.written != null && (await playScenario(mutant, path)) !== null) return true;
+  if (known.written == null) return false;
   // The name has no suffix, so it selects the file in every tier.
-  const file = known.written?.file;
-  return file !== undefined && (await playWritten(path, filesOf(mutant), `${file}.`)) !== null;
+  const failed =
+    (await playScenario(mutant, path)) ??
+    (await playWritten(path, filesOf(mutant), `${known.written.file}.`));
+  return failed !== null && (await control.passes(failed));
 }
 
 /** Goes on from `before` in the mutant's copy at `path`. */
@@ -93,6 +95,7 @@ async function huntAll(mutant: Mutant, path: string, before: Result, control: Co
   if (!arenas.includes("written") || isCaught(result)) return result;
   const written =
     (await playScenario(mutant, path)) ?? (await playWritten(path, filesOf(mutant), options.written));
+  if (written !== null && !(await control.passes(written))) return result;
   // That some files pass does not say that all do.
   return written === null && options.written !== "" ? result : { ...result, written };
 }

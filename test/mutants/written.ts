@@ -29,8 +29,10 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const [word = "", words = "", ...changed] = process.argv.slice(2);
 const folders = changed.map((file) => dirname(file).replace("src/", ""));
 const isNear = (file: string): boolean => folders.some((folder) => file.startsWith(`${folder}/`));
+// A scenario, which has a name, may be in any folder.
+const searched = words === "" ? ["core", "sim"] : ["."];
 // Lists the sources, because `dist` keeps the output of files that were moved or deleted.
-const files = ["core", "sim"].flatMap((folder) =>
+const files = searched.flatMap((folder) =>
   readdirSync(join(root, "../../test", folder), { recursive: true, encoding: "utf8" })
     .map((file) => join(folder, file.replace(/\.ts$/, ".js")))
     .filter((file) => SUFFIX.test(file))
