@@ -4,7 +4,7 @@ import { ServedCheck } from "../../sim/checks/served.js";
 import type { ClusterShape } from "../../sim/document.js";
 import { LONG_OUTAGE_MS } from "../../sim/outage-rounds.js";
 import { type Visit, visit } from "../../sim/world/outside-client.js";
-import { epoch } from "../../src/core/base/ids.js";
+import { epoch, siteId } from "../../src/core/base/ids.js";
 import { DataScene } from "./data-fixture.js";
 import { Scene, scenario } from "./failsafe-fixture.js";
 
@@ -163,6 +163,14 @@ scenario("a group is not called served while its names lead to a shut gate after
   scene.replaceCluster(backup);
   scene.resume();
   scene.untilOpen("a", CALM_MS);
+  story.isUnknown("gate");
+});
+
+scenario("a last witness doubts a name that was changed to a shut gate", (seed) => {
+  const scene = new Scene(seed, { ...SHAPE, client: true }).begin();
+  const story = new Story(scene);
+  for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
+  scene.world.outside.serve("shop", siteId("b"));
   story.isUnknown("gate");
 });
 

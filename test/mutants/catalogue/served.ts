@@ -62,7 +62,7 @@ export const SERVED: readonly Mutant[] = [
     "names that lead to another site do not matter",
     "S7 ServedIsTrue",
     "names lead to a shut gate",
-    witness("status/client-status", "this.#observer.preflights.whyNamesDiffer(state)", "undefined"),
+    witness("status/service-parts", "return isFound ?", "return false ?"),
   ),
   bug(
     "NS8",
@@ -77,5 +77,12 @@ export const SERVED: readonly Mutant[] = [
     "S7 ServedIsTold",
     "with no client check",
     witness("status/client-status", 'state: "served", check,', 'state: "unknown", check,'),
+  ),
+  bug(
+    "NS10",
+    "a changed name matters only once the log has it",
+    "S7 ServedIsTrue",
+    "a name that was changed",
+    witness("status/service-parts", "this.#preflights.faultsOf(state).some(isMisdirected)", "false"),
   ),
 ];

@@ -241,18 +241,12 @@ export class ClientStatuses {
     const { config, groups } = this.#context.state;
     const [group, state] = [config === null ? undefined : findGroup(config, id), lookup(groups, id)];
     if (group === undefined || state === undefined) return undefined;
-    const parts = [...this.parts.of(group, state, this.#hasLeader), ...this.#otherGate(group, state)];
+    const parts = this.parts.of(group, state, this.#hasLeader);
     const checked = this.#votes.of(id, this.#isAlone);
     // A site's check may be wrong, or stricter than its clients, so a passing `client` check leaves the matter open.
     const isContradicted = (one: PartEvidence): boolean => one.part === "site" && checked?.state === "served";
     const failure = parts.find((one) => one.state === "fails" && !isContradicted(one));
     return { group, state, parts, failure, checked };
-  }
-
-  /** After a restore, the names may lead to a shut gate that the `client` check passes through. */
-  #otherGate({ fence }: GroupConfig, state: GroupState): readonly PartEvidence[] {
-    const text = fence.kind === "agent" ? this.#observer.preflights.whyNamesDiffer(state) : undefined;
-    return text === undefined ? [] : [{ part: "gate", state: "unknown", text }];
   }
 
   #hasLasted(evidence: Evidence, moreMs = 0): boolean {

@@ -21,6 +21,7 @@ import type { GroupState } from "../../model/state.js";
 import { claimsOf } from "../leases/agent-faults.js";
 import type { FailureAges } from "../views/failure-ages.js";
 import type { Observer } from "../views/observer.js";
+import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
 import { stoppedText, whatEndsLeave } from "./stopped-text.js";
 
@@ -61,14 +62,16 @@ export class ServiceParts {
   readonly #detector: Pick<Detector, "ownProbes" | "failsafesHeard">;
   readonly #data: DataWatch;
   readonly #failureAges: FailureAges;
+  readonly #preflights: Pick<PreflightSchedule, "faultsOf">;
   /** By agent: its latest report, direct or relayed. */
   readonly #heard = new Map<string, Heard>();
 
-  constructor(context: WitnessContext, { detector, data, failureAges }: Observer) {
+  constructor(context: WitnessContext, { detector, data, failureAges, preflights }: Observer) {
     this.#context = context;
     this.#detector = detector;
     this.#data = data;
     this.#failureAges = failureAges;
+    this.#preflights = preflights;
   }
 
   onReport(report: AgentReport): void {
@@ -144,13 +147,15 @@ export class ServiceParts {
     return fails(stoppedText(this.#context, group, site, facts));
   }
 
-  /** Somebody has changed a managed name, so clients may reach another site, and another gate. */
+  /** A person or a lost cluster has changed a managed name, so clients may reach another site, and another gate. */
   #misdirection(state: GroupState): Evidence | undefined {
     if (state.observed !== undefined) return undefined;
-    const isFound = Object.values(this.#context.state.witnesses).some(
+    const isLogged = Object.values(this.#context.state.witnesses).some(
       ({ stale, preflights = {} }) =>
         !stale && currentFaults(lookup(preflights, state.id), state).some(isMisdirected),
     );
+    // Without a leader, no finding reaches the log.
+    const isFound = isLogged || this.#preflights.faultsOf(state).some(isMisdirected);
     return isFound ? unknown(`a name of ${state.id} does not point to its primary`) : undefined;
   }
 

@@ -158,11 +158,10 @@ export class PreflightSchedule {
     for (const id of this.#schedules.keys()) this.#detector.touch(id);
   }
 
-  /** What its last check found, if the group's names do not lead to the site that they were last pointed to. */
-  whyNamesDiffer({ id, lastEpoch }: GroupState): string | undefined {
+  /** What this witness's last check found, unless a switch has begun since. */
+  faultsOf({ id, lastEpoch }: GroupState): readonly Fault[] {
     const found = this.#schedules.get(id)?.found;
-    if (found?.epoch !== lastEpoch) return undefined;
-    return found.faults.find(({ code }) => code === "names_differ")?.message;
+    return found?.epoch === lastEpoch ? found.faults : [];
   }
 
   /** The group's entry in the view: one report, or none if there is nothing to report. */
