@@ -8,14 +8,14 @@
  *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
  *   fails, its own client check does, or a majority loses the site.
- * - If all witnesses have had good news and a leader for 15 s, each says "served".
+ * - If all witnesses have had good news and a leader for 15 s, and no needed gate was shut, each says "served".
  *
  * The bounds count by the slowest witness's clock, and anew for a witness that was paused or restarted.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { ClientStatus } from "../../src/core/model/clients.js";
 import { type GroupConfig, majority, targetKey } from "../../src/core/model/config.js";
-import { agentsAt } from "../../src/core/model/lease.js";
+import { agentsAt, needsOneAgent } from "../../src/core/model/lease.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import type { Effect, Input } from "../../src/core/witness/contract.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -138,7 +138,8 @@ export class ServedCheck {
     past.hasGrounds = !isServed || isDoubted || (past.hasGrounds && past.goodNewsMs < BOUND_MS.word);
     const isCalm = (one: Listener): boolean =>
       hasGoodNews(one) && !one.senses.failsClientCheck(group) && one.senses.hasLeader;
-    past.calmMs = counted(past.calmMs, state.plan?.status !== "running" && all.every(isCalm));
+    const isSettled = isServed && state.plan?.status !== "running" && this.#areAllOpen(group, site);
+    past.calmMs = counted(past.calmMs, isSettled && all.every(isCalm));
 
     const isDue = past.refusedMs > BOUND_MS.served || past.knownMs > BOUND_MS.word || !past.hasGrounds;
     if (!isDue || this.#world.agenda.nowMs - past.askedAtMs < EVERY_MS.word) return;
@@ -165,6 +166,13 @@ export class ServedCheck {
     const hasWord = group.client !== undefined || group.fence.kind === "agent";
     if (word?.state !== "served" && hasWord && past.calmMs > BOUND_MS.word)
       throw wrong(SERVED_IS_TOLD, `has seen a calm cluster for ${Math.round(past.calmMs)} ms`);
+  }
+
+  /** The client takes any open host, but other clients of a site that needs all its hosts may reach a shut one. */
+  #areAllOpen(group: GroupConfig, site: SiteId): boolean {
+    const isOpen = (agent: string): boolean =>
+      this.#hosts.all.some((host) => host.agent === agent && host.admits(group.id));
+    return needsOneAgent(group, site) || agentsAt(group, site).every(isOpen);
   }
 
   /** A report that was held up looks new when it arrives, and only the name server knows that a name has changed. */
