@@ -154,6 +154,16 @@ scenario("a read-only database that accepts the client check pages without a lea
   story.recovers();
 });
 
+scenario("a database that stays in crash recovery pages", (seed) => {
+  const scene = new DataScene(seed, "none", { ...SHAPE, client: true }).settlesAt("a");
+  const story = new Story(scene);
+  for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
+  scene.at("a").ailments.add("recovering");
+  story.isPagedSoon("database");
+  scene.at("a").ailments.delete("recovering");
+  story.recovers();
+});
+
 scenario("a group is not called served while its names lead to a shut gate after a restore", (seed) => {
   const scene = new Scene(seed, { ...SHAPE, client: true }).begin();
   const story = new Story(scene);

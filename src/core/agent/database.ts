@@ -70,6 +70,8 @@ const NEW_LEADER: StepOutcome = {
   detail: "",
 };
 
+const RECOVERING: WriteFailure = { why: "it is recovering from a crash", isStorage: false };
+
 export class Database {
   readonly #self: Identity;
   readonly #context: AgentContext;
@@ -332,7 +334,7 @@ export class Database {
   #writeFailure(facts: DataFacts): WriteFailure | undefined {
     const shouldWrite = this.#isSource && this.#reply?.held != null && facts.member !== "spare";
     const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
-    if (shouldWrite) return failure;
+    if (shouldWrite) return failure ?? (facts.isRecovering ? RECOVERING : undefined);
     const isObserved = this.#untilMonoMs === UNMANAGED && this.#data?.source === undefined;
     // Its site must not give way, whatever the cause.
     return isObserved && facts.role === "primary" ? failure && { ...failure, isStorage: false } : undefined;
