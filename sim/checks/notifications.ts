@@ -60,6 +60,8 @@ interface Sent {
   readonly digest: Digest;
   /** The cluster time of its first claim; null: the first attempt was never started. */
   readonly madeAtMs: number | null;
+  /** It counts against the limit on critical messages, and not against that on routine ones. */
+  readonly isUrgent: boolean;
   isReceived: boolean;
   /** The last attempt whose sender was told that the receiver has the message. */
   accepted: { readonly claimedAtMs: number; readonly calm: string | null } | null;
@@ -152,6 +154,7 @@ export class Notifications {
       index: message.index,
       digest,
       madeAtMs: message.attempts === 1 ? message.sinceMs : null,
+      isUrgent: message.notices.some(isCritical) || isPromptEnd(effect, state),
       isReceived: false,
       accepted: null,
     };
@@ -193,14 +196,10 @@ export class Notifications {
   }
 
   #checkDistance(next: Sent): void {
-    const { receiver, madeAtMs, digest } = next;
+    const { receiver, madeAtMs, digest, isUrgent } = next;
     if (madeAtMs === null) return;
-    const isUrgent = digest.notices.some(isCritical);
     const earlier = [...this.#sent.values()].filter(
-      (one) =>
-        one.receiver.id === receiver.id &&
-        one.index < next.index &&
-        one.digest.notices.some(isCritical) === isUrgent,
+      (one) => one.receiver.id === receiver.id && one.index < next.index && one.isUrgent === isUrgent,
     );
     const within = (ms: number): Sent[] =>
       earlier.filter((one) => one.madeAtMs !== null && madeAtMs - one.madeAtMs < ms);
@@ -218,6 +217,15 @@ export class Notifications {
         `${receiver.id} gets ${same.length + 1} messages about ${witness} in one window`,
       );
   }
+}
+
+/** Whether the message only ends outages, and has not taken a routine message's turn. */
+function isPromptEnd(
+  { receiver, message: { notices, sinceMs } }: NotifyEffect,
+  state: State | undefined,
+): boolean {
+  const pace = state?.notifications?.outboxes.find((one) => one.receiver === receiver.id)?.pace;
+  return notices.length > 0 && notices.every(({ event }) => event === "served") && pace?.lastAtMs !== sinceMs;
 }
 
 /** The witness, if the message is only about its loss and return; otherwise null. */

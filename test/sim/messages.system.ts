@@ -67,6 +67,19 @@ test("a leave that is stuck is not called done, nor a hold", () => {
   assert.deepEqual(read(65_000).subjects, ["shop is leaving Pointsman, and no longer fails over"]);
 });
 
+test("a leave has a subject of its own, and holds up neither another group's outage nor its end", () => {
+  const scene = serving();
+  const { world } = scene;
+  const read = reader(world);
+  scene.host("b-1").departures.isFailing = true;
+  leave(scene);
+  for (const site of ["b", "a"]) world.outside.set(`mail/${site}/web`, "refused");
+  assert.match(read(30_000).subjects.join(), /mail is NOT SERVED/);
+  for (const site of ["a", "b"]) world.outside.set(`mail/${site}/web`, "up");
+  assert.equal(read(10_000).subjects[0], "mail is served again");
+  assert.match(read(90_000).subjects.join(), /shop is leaving Pointsman/);
+});
+
 test("a standby that cannot leave afterwards is the subject of its message", () => {
   const scene = serving();
   const read = reader(scene.world);
@@ -113,6 +126,33 @@ test("a lost site, its return, the move back and a hold each have one subject", 
   ] as const) {
     await printed(line);
     assert.equal(read(70_000).subjects[0], subject);
+  }
+});
+
+test("a message that has waited gives the present reason why a group is not ready", async (context) => {
+  const notify = RECEIVERS.map((one) => ({ ...one, gatherMs: 30_000 }));
+  const { world, standby, report, happens } = await cluster(context, QUICK, false, { notify });
+  const read = reader(world);
+  world.outside.set("shop/b/web", "refused");
+  assert.ok(happens(() => report().group.notReady !== undefined, 30_000));
+  standby.powerOff();
+  // The code stays the same, so the log notes nothing new.
+  assert.match(read(31_000).text, /UTC: shop is not ready for a failover: site b is down \([^)]*agent b-1/);
+});
+
+test("an outage that an alarm and the log have both reported ends once", async (context) => {
+  // The alarm and the log each look at their own times, and either may be the first to see the end.
+  for (let delayMs = 0; delayMs < 2000; delayMs += 250) {
+    const scene = await cluster(context, { ...QUICK, client: true }, false, { notify: RECEIVERS });
+    const { world } = scene;
+    loseMajority(scene, 40_000);
+    await scene.printed("takeover --to b --primary-off");
+    world.outside.set("shop/b/web", "refused");
+    world.run(20_000 + delayMs);
+    const read = reader(world);
+    world.outside.set("shop/b/web", "up");
+    assert.equal(read(10_000).text.match(/shop is served/g)?.length, 1, `${delayMs}`);
+    assert.doesNotMatch(read(70_000).text, /shop is served/, `${delayMs}`);
   }
 });
 

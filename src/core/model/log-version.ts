@@ -115,6 +115,8 @@ export const REMOVED_GROUPS_VERSION = 15;
 export const SERVICE_PARTS_VERSION = 15;
 /** The notice of an outage overtakes other critical ones, and keeps the end of its text. */
 export const OUTAGE_FIRST_VERSION = 15;
+/** The end of an outage is paced like critical news, and a leave stays out of such messages. */
+export const PROMPT_SERVED_VERSION = 15;
 /** A rejoin that finds nothing corrects the switch's loss too. */
 export const INTACT_VERSION = 15;
 /** A move keeps its `outage`, and a group its `formerTtl`. */

@@ -177,7 +177,7 @@ export interface Outbox extends Digest {
   readonly receiver: string;
   /** When the waiting routine notices, or the ends of incidents, are due; null: none wait. */
   readonly dueAtMs: number | null;
-  /** When the waiting critical notices are due; absent: none wait. */
+  /** When the waiting critical notices, or the ends of outages, are due; absent: none wait. */
   readonly criticalAtMs?: number;
   /** The same for those among them that report an outage. */
   readonly outageAtMs?: number;
@@ -373,6 +373,8 @@ export function claimableAtMs(outbox: Outbox, receiver: ReceiverConfig, witnesse
 /** The cluster time from which a claim makes a new message of the critical notices; else infinity. */
 export function urgentAtMs(outbox: Outbox, receiver: ReceiverConfig): number {
   const { criticalAtMs, outageAtMs, refilledAtMs = 0, message, notices } = outbox;
+  // The end of an outage overtakes nothing, because that would take the place of a later critical message.
+  if (message !== null && !notices.some(isCritical)) return Infinity;
   const turnAtMs = (dueAtMs: number | undefined, burst: number, isAsUrgent: typeof isCritical): number =>
     dueAtMs === undefined || (message !== null && !mayOvertake(outbox, message, isAsUrgent))
       ? Infinity

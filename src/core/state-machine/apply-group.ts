@@ -124,12 +124,12 @@ export function readiness(state: State, { group: id, code, message }: CommandOf<
     : withGroup(
         state,
         { ...rest, notReady: code },
-        auditEvent(
-          "note",
-          group.id,
-          `${id} ${code === REJOIN_WAITS ? "lacks one of its standbys" : "is not ready for a failover"}: ${message} [${code}]`,
-        ),
+        auditEvent("note", group.id, notReadyText(id, code, message)),
       );
+}
+
+export function notReadyText(id: string, code: string, message: string): string {
+  return `${id} ${code === REJOIN_WAITS ? "lacks one of its standbys" : "is not ready for a failover"}: ${message} [${code}]`;
 }
 
 /** Records, once, that clients are not served, or are served again. */

@@ -2,9 +2,11 @@
  * Which waiting notices make a receiver's next message, and how soon another may follow.
  *
  * Normally it takes all of them, due or not, so that they stay in order. Critical ones go alone if they overtake
- * another message, and always to a pager, where each incident is a request that can fail.
+ * another message or would hide a leave, and always to a pager, where each incident is a request that can fail. The
+ * end of an outage goes with the critical ones, unless its group flaps.
  */
-import { logVersionOf, PAGING_VERSION } from "../model/log-version.js";
+import { anyGroup } from "../model/leave.js";
+import { logVersionOf, PAGING_VERSION, PROMPT_SERVED_VERSION } from "../model/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
@@ -15,12 +17,14 @@ import {
   isPager,
   isSameIncident,
   type Notice,
+  OTHER_SUBJECTS,
   type Outbox,
   type OwedMessage,
   type ReceiverConfig,
   severityOf,
 } from "../model/notify.js";
 import type { State } from "../model/state.js";
+import { calmAtMs } from "./flapping.js";
 import { endedIncidents, incidentsOf } from "./incidents.js";
 
 /** In a burst, the gap between messages doubles, from twice the gathering time up to this multiple of it. */
@@ -37,11 +41,15 @@ export function withNextMessage(
 ): Outbox {
   const { criticalAtMs, outageAtMs: _, ...others } = outbox;
   const pages = logVersionOf(state) >= PAGING_VERSION && isPager(receiver);
+  const isPrompt = logVersionOf(state) >= PROMPT_SERVED_VERSION;
   // A `served` that left early would make the next failure news, so flapping groups would set each other off.
+  const isAwaited = (one: Incident): boolean =>
+    isPrompt && one.event === "served" && calmAtMs(outbox, receiver, one) === 0;
   const hasServed = isUrgent && outbox.notices.some(({ event }) => event === "served");
-  const isSplit = criticalAtMs !== undefined && (pages || hasServed || outbox.message !== null);
-  const taken = isSplit ? partOf(outbox, isUrgent) : outbox;
-  const left = isSplit ? partOf(outbox, !isUrgent) : NOTHING;
+  const hasLeave = isUrgent && isPrompt && outbox.notices.some((one) => isLeave(state, one));
+  const isSplit = criticalAtMs !== undefined && (pages || hasServed || hasLeave || outbox.message !== null);
+  const taken = isSplit ? partOf(outbox, isUrgent, isAwaited) : outbox;
+  const left = isSplit ? partOf(outbox, !isUrgent, isAwaited) : NOTHING;
   const message = made(taken);
   const next: Outbox = {
     ...(isSplit && !isUrgent ? outbox : others),
@@ -58,6 +66,10 @@ export function withNextMessage(
   // An incident was due to be resolved, but its condition has returned.
   if (isEmpty(taken) && resolves.length === 0) return { ...outbox, dueAtMs: null };
   return pages ? withIncidents(next, message, resolves) : next;
+}
+
+function isLeave(state: State, { event, subject }: Notice): boolean {
+  return event === "on_hold" && anyGroup(state, subject)?.leave !== undefined;
 }
 
 function withIncidents(outbox: Outbox, message: OwedMessage, resolves: readonly Incident[]): Outbox {
@@ -82,14 +94,22 @@ function isEmpty({ notices, omitted }: Digest): boolean {
   return notices.length === 0 && Object.keys(omitted).length === 0;
 }
 
-/** The critical events, with earlier ones that would mislead if they came after them; or all the others. */
-function partOf({ notices, omitted }: Digest, isUrgent: boolean): Digest {
+/** The critical and awaited events, with earlier ones that would mislead if they came after them; or all the others. */
+function partOf(
+  { notices, omitted }: Digest,
+  isUrgent: boolean,
+  isAwaited: (one: Incident) => boolean,
+): Digest {
   const lastCritical = new Map(notices.flatMap((one, at) => (isCritical(one) ? [[one.subject, at]] : [])));
   const goesFirst = (one: Notice, at: number): boolean =>
     isCritical(one) ||
+    isAwaited(one) ||
     ((one.event === "served" || one.event === "switch_begun") && at < (lastCritical.get(one.subject) ?? 0));
   const counts = ALL_EVENTS.flatMap((event) => {
-    const isFirst = severityOf(event) === "critical" || (event === "switch_done" && notices.some(isFailover));
+    const isFirst =
+      severityOf(event) === "critical" ||
+      isAwaited({ event, subject: OTHER_SUBJECTS }) ||
+      (event === "switch_done" && notices.some(isFailover));
     return omitted[event] !== undefined && isFirst === isUrgent ? [[event, omitted[event]] as const] : [];
   });
   return {

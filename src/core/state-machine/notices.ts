@@ -19,6 +19,7 @@ import {
   OUTAGE_FIRST_VERSION,
   PAGING_VERSION,
   PRIMARY_UNKNOWN_VERSION,
+  PROMPT_SERVED_VERSION,
 } from "../model/log-version.js";
 import {
   ALL_EVENTS,
@@ -271,7 +272,10 @@ function add(
     wallMs: stamp.wallMs,
   };
   const { causes, heldUntilMs } = countChange(outbox, receiver, stamp.nowMs, occurrence);
-  const isUrgent = isPaging && isCritical(occurrence);
+  // Whoever has heard of an outage is waiting for its end.
+  const isAwaited =
+    occurrence.event === "served" && heldUntilMs === null && logVersion >= PROMPT_SERVED_VERSION;
+  const isUrgent = (isPaging && isCritical(occurrence)) || isAwaited;
   const gatherMs = Math.min(receiver.gatherMs, isUrgent ? CRITICAL_PACE.gatherMs : Infinity);
   const isHeld = heldUntilMs !== null && !(isPaging && isNews(outbox, receiver, occurrence));
   const atMs = isHeld ? heldUntilMs : stamp.nowMs + gatherMs;

@@ -58,12 +58,13 @@ export function byImportance(one: News, other: News): number {
   );
 }
 
-/** Whoever has heard of an outage is waiting for its end, so only critical news comes before that. */
+/** After critical news comes a leave, which no later message recalls, and then the awaited end of an outage. */
 function tierOf(news: News): number {
   if (news.event === "not_served") return 0;
-  if (news.outdated) return 4;
+  if (news.outdated) return 5;
   if (isCritical(news)) return 1;
-  return news.event === "served" ? 2 : 3;
+  if (news.leave !== undefined) return 2;
+  return news.event === "served" ? 3 : 4;
 }
 
 /** Whether the later notice reports that a switch has succeeded where the earlier one failed. */

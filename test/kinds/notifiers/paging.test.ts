@@ -132,6 +132,61 @@ test("an outage overtakes a critical message that is refused, which follows", as
   assert.deepEqual(titles(await pass(2 * MINUTE_MS)), ["critical shop CANNOT FAIL OVER (cluster prod)"]);
 });
 
+test("the end of an outage does not wait for the gap after routine messages, nor for a long gather", async (t) => {
+  for (const gather of ["2s", "10m"]) {
+    const { log, pass } = await webhook(t, { gather });
+    log.must(clients("shop", false));
+    for (let round = 0; round < 14; round++) {
+      log.must(round % 2 === 0 ? HOLD : RESUME);
+      await pass(5000);
+    }
+    log.must(clients("shop", true));
+    const eventsWithin = async (ms: number): Promise<string[]> =>
+      (await pass(ms)).flatMap(({ body }) => body.events.map(({ event }) => event));
+    assert.deepEqual(await eventsWithin(1000), ["served"]);
+    assert.ok(!(await eventsWithin(60 * MINUTE_MS)).includes("served"));
+  }
+});
+
+test("before log version 15, the end of an outage is routine news", () => {
+  const log = withPrimary({ ...config(), notify: readNotify({ ops: { exec: ["/bin/true"] } }, [], []) });
+  log.must({ kind: "upgrade", version: 14, nodes: log.state.members.map(({ node }) => node) });
+  log.must(clients("shop", false));
+  log.must(
+    { kind: "notify_claim", receiver: "ops", claims: 0, by: W[0], incarnation: 1, askedAtMonoMs: 0 },
+    1000,
+  );
+  log.must(clients("shop", true));
+  const { criticalAtMs, dueAtMs } = log.state.notifications?.outboxes[0] ?? assert.fail("no outbox");
+  assert.deepEqual([criticalAtMs, dueAtMs], [undefined, log.nowMs + 2000]);
+});
+
+test("the ends of many outages keep to the limit on critical messages, and all are counted", async (t) => {
+  const ids = names(300);
+  const { log, pass } = await webhook(t, {}, withGroups(ids));
+  for (const id of ids) log.must(clients(id, false), 0);
+  await pass(2 * MINUTE_MS);
+  const sent: Json[] = [];
+  for (const id of ids) {
+    log.must(clients(id, true), 0);
+    sent.push(...(await pass(100)).map(({ body }) => body));
+  }
+  sent.push(...(await pass(15_000)).map(({ body }) => body));
+  assert.ok(sent.length <= 7, `${sent.length}`);
+  assert.equal(sent.flatMap(({ events }) => events).length, ids.length);
+});
+
+test("the end of an outage does not take the place of a critical event that has to overtake", async (t) => {
+  const scene = await webhook(t);
+  const { log, pass } = scene;
+  scene.answer = ({ body }) => ({ status: body.severity === "critical" ? 200 : 400 });
+  for (const command of [clients("shop", false), HOLD, clients("shop", true), BLOCKED]) {
+    log.must(command);
+    const sent = titles(await pass(command === BLOCKED ? 1000 : 5 * MINUTE_MS));
+    if (command === BLOCKED) assert.match(sent.join(), /critical shop CANNOT FAIL OVER/);
+  }
+});
+
 test("an outage's text reaches every channel whole, or else with the command at its end", async (t) => {
   const command = "run `pointsman takeover --to a`";
   for (const format of WEBHOOK_FORMATS.filter((one) => one !== "json" && one !== "telegram"))

@@ -51,6 +51,10 @@ test("a subject has one piece of news, and old news only if there is no other", 
   });
   for (const [notices, subject] of [
     [[notice("not_ready"), notice("served")], "db is served again"],
+    ...(["served", "on_hold", "data_set_aside", "gate_gap"] as const).map((event): [Notice[], string] => [
+      [notice(event, { subject: "shop" }), notice("on_hold", { leave: "done" })],
+      "db has left Pointsman, and no longer fails over",
+    ]),
     [[notice("served"), notice("switch_blocked", { subject: "shop" })], "shop CANNOT FAIL OVER"],
     [[notice("switch_blocked", OVER), notice("ready")], "db is ready for a failover again"],
     [[notice("switch_blocked", OVER), notice("on_hold", OVER)], "earlier, db could not fail over"],

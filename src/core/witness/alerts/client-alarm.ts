@@ -2,6 +2,7 @@
  * Tells people that groups are not served while the log cannot, and later that they are. Like the alarm about the
  * leader itself, it is kept in memory only. For each receiver, one attempt runs at a time and covers many groups.
  */
+import { lookup } from "../../model/group.js";
 import {
   type Alarm,
   type AlarmResult,
@@ -109,7 +110,7 @@ export class ClientAlarm {
     // The log would not open an incident again that it believes to be open.
     const logged = context.state.notifications?.outboxes.find((one) => one.receiver === receiver.id)?.open;
     const isOver = (id: string): boolean =>
-      (this.#statuses.of(id)?.state ?? "served") === "served" &&
+      this.#isServed(id) &&
       !(isPager(receiver) && logged?.some(({ event, subject }) => event === "not_served" && subject === id));
     const event = raised.length > 0 ? "not_served" : "served";
     const ids = (raised.length > 0 ? raised : [...open.keys()].filter(isOver)).slice(0, GROUPS_MAX);
@@ -132,6 +133,14 @@ export class ClientAlarm {
     for (const id of raised.length > 0 ? ids : []) raisedAtMonoMs.set(id, context.monoMs);
     deliveries.last = { ...next, retryAtMonoMs: null };
     context.emit({ kind: "alarm", cluster, receiver, ...next, dashboard: dashboardUrl(context) });
+  }
+
+  /** An outage that the log has too ends there first, so that `hasTold` knows the log's notice for a repeat. */
+  #isServed(id: string): boolean {
+    const status = this.#statuses.of(id);
+    if (status === undefined) return true;
+    const isLogged = !status.isLocal && lookup(this.#context.state.groups, id)?.notServed !== undefined;
+    return status.state === "served" && !isLogged;
   }
 
   #alarmOf(event: "not_served" | "served", ids: readonly string[]): Alarm {

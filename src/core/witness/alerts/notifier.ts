@@ -151,6 +151,8 @@ export class Notifier {
     if (isUrgent ? !isLeader : isBusy || !this.#isTurn(config, receiver, outbox)) return;
     if (isForPeople(receiver) && (this.#isTakingOver || this.#awaitsLeave(outbox)) && this.#canWait(outbox))
       return;
+    // A routine message would take waiting critical notices along, and their subject would hide the leave.
+    if (isForPeople(receiver) && !isUrgent && outbox.message === null && this.#awaitsLeave(outbox)) return;
     const claim = { by: self, incarnation: options.incarnation, askedAtMonoMs: monoMs };
     this.#ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
   }
@@ -175,6 +177,7 @@ export class Notifier {
     const owed = [outbox, ...messagesOf(outbox)].flatMap(({ notices }) => notices);
     return owed.every((one) => {
       if (isOutage(one)) return this.#hasTold(outbox.receiver, one);
+      if (one.event === "served") return this.#isTakingOver;
       return one.event !== "switch_failed" && (!isCritical(one) || one.takeover === true);
     });
   }

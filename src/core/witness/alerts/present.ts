@@ -17,9 +17,11 @@ import {
 } from "../../model/notify.js";
 import type { State } from "../../model/state.js";
 import { STEP_RETRIED } from "../../model/step.js";
+import { notReadyText } from "../../state-machine/apply-group.js";
 import { conditionHolds } from "../../state-machine/incidents.js";
 import { policyInputOf } from "../policy-input.js";
 import { readinessOf } from "../status/readiness.js";
+import { readinessNote } from "../status/readiness-monitor.js";
 import type { WitnessContext } from "../witness-context.js";
 
 type Context = Pick<WitnessContext, "state" | "moment">;
@@ -42,7 +44,7 @@ export function presentNotices(
   isKnown: (notice: Notice) => boolean,
 ): readonly Notice[] {
   const { state } = context;
-  const explained = notices.map((one) => withCause(state, one));
+  const explained = notices.map((one) => withCause(context, one));
   // An incident keeps its title through relapses, and is resolved when it is over.
   if (isPager(receiver)) return explained;
   const marked = explained.map(
@@ -52,15 +54,26 @@ export function presentNotices(
 }
 
 /** A leave is stored as a hold, and a restore or a waiting rejoin only as a lack of readiness. */
-function withCause(state: State, notice: Notice): Notice {
+function withCause(context: Context, notice: Notice): Notice {
+  const { state } = context;
   const group = anyGroup(state, notice.subject);
   if (notice.event === "on_hold" && group?.leave !== undefined) return asLeave(state, notice, group.leave);
   if (notice.event !== "not_ready" || group === undefined) return notice;
-  if (group.notReady === REJOIN_WAITS) return { ...notice, cause: REJOIN_WAITS };
   // Its own text would only advise a resume, which is unsafe before the checks that the hold's reason names.
   if (group.notReady === "hold" && group.ticket.unconfirmed === true)
     return { ...notice, text: `${group.id} is on hold: ${group.holdReason}` };
-  return notice;
+  // The log keeps the first reason for as long as the code is the same, and notes a new code only after some seconds.
+  const now = isOutdated(context, notice) ? null : presentReadiness(context, group.id);
+  const text = now?.code == null ? notice.text : notReadyText(group.id, now.code, now.message);
+  return { ...notice, text, ...((now?.code ?? group.notReady) === REJOIN_WAITS && { cause: REJOIN_WAITS }) };
+}
+
+function presentReadiness(
+  { state, moment }: Context,
+  group: string,
+): ReturnType<typeof readinessNote> | null {
+  const input = policyInputOf(state, group, { nowMs: moment.nowMs });
+  return input && readinessNote(readinessOf(state, input));
 }
 
 /** Whether the group's leave has begun, and is not over. */
@@ -91,6 +104,7 @@ function isOutdated(context: Context, notice: Notice): boolean {
   // Nobody knows whether the outage of a removed group has ended.
   if (group !== null && lookup(state.groups, group) === undefined) return false;
   if (event === "not_ready" && takeover) return state.groups[subject]?.takeover === undefined;
+  if (event === "not_ready" && presentReadiness(context, subject)?.code === null) return true;
   if (event === "switch_blocked" && hasBegunToMove(state, notice)) return true;
   if (event === "ready" && isInTrouble(context, subject)) return true;
   const ended = RECOVERIES[event];

@@ -9,7 +9,7 @@ import { REJOIN_WAITS } from "../../model/data.js";
 import { lookup } from "../../model/group.js";
 import { offersDiscard } from "../../model/legacy-text.js";
 import { logVersionOf, READINESS_SINCE_VERSION } from "../../model/log-version.js";
-import { PRIMARY_UNKNOWN } from "../../model/readiness.js";
+import { type Obstacle, PRIMARY_UNKNOWN, type Readiness } from "../../model/readiness.js";
 import { policyInputOf } from "../policy-input.js";
 import type { WitnessContext } from "../witness-context.js";
 import { readinessOf } from "./readiness.js";
@@ -75,24 +75,35 @@ export class ReadinessMonitor {
     if (input === null || input.state.ticket.site === null || input.state.leave !== undefined) return null;
     const current = input.state;
     const readiness = readinessOf(state, input);
-    const unknown = readiness.obstacles.find((one) => one.code === PRIMARY_UNKNOWN);
-    if (readiness.state === "pending" && unknown === undefined) return {};
-    const worst = unknown ?? readiness.obstacles[0];
-    // A rejoin that needs a person is news, whether or not the group was ready before.
-    const waiting = unknown ? undefined : readiness.warnings.find((one) => one.code === REJOIN_WAITS);
-    const code = [worst, waiting].flatMap((one) => one?.code ?? []).join(", ") || null;
+    const worst = worstObstacle(readiness);
+    if (readiness.state === "pending" && worst?.code !== PRIMARY_UNKNOWN) return {};
+    const { code, message } = readinessNote(readiness);
     // A spent budget, its own or a partner's, is the one lasting obstacle that ends without an event.
     if (code === (current.notReady ?? null))
       return worst?.code === "budget_spent" || worst?.code === "partner_blocks" ? {} : null;
     const key = `readiness ${id}`;
-    if (code === seen && !this.#context.isProposed(key)) {
-      const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
-      const reason =
-        worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
-      const isShown = waiting === undefined || offersDiscard(reason);
-      const message = isShown ? reason : `${waiting.message}; ${reason}`;
+    if (code === seen && !this.#context.isProposed(key))
       this.#context.propose(key, { kind: "readiness", group: id, code, message });
-    }
     return { seen: code };
   }
+}
+
+/** What people are told of this readiness. A `code` of null means "ready". */
+export function readinessNote(readiness: Readiness): {
+  readonly code: string | null;
+  readonly message: string;
+} {
+  const worst = worstObstacle(readiness);
+  // A rejoin that needs a person is news, whether or not the group was ready before.
+  const waiting =
+    worst?.code === PRIMARY_UNKNOWN ? undefined : readiness.warnings.find((one) => one.code === REJOIN_WAITS);
+  const code = [worst, waiting].flatMap((one) => one?.code ?? []).join(", ") || null;
+  const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
+  const reason = worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
+  const isShown = waiting === undefined || offersDiscard(reason);
+  return { code, message: isShown ? reason : `${waiting.message}; ${reason}` };
+}
+
+function worstObstacle({ obstacles }: Readiness): Obstacle | undefined {
+  return obstacles.find(({ code }) => code === PRIMARY_UNKNOWN) ?? obstacles[0];
 }
