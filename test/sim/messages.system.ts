@@ -142,17 +142,17 @@ test("a message that has waited gives the present reason why a group is not read
 
 test("an outage that an alarm and the log have both reported ends once", async (context) => {
   // The alarm and the log each look at their own times, and either may be the first to see the end.
-  for (let delayMs = 0; delayMs < 2000; delayMs += 250) {
-    const scene = await cluster(context, { ...QUICK, client: true }, false, { notify: RECEIVERS });
-    const { world } = scene;
-    loseMajority(scene, 40_000);
-    await scene.printed("takeover --to b --primary-off");
-    world.outside.set("shop/b/web", "refused");
-    world.run(20_000 + delayMs);
+  for (const delayMs of [0, 500, 1000, 1500]) {
+    const { world } = await cluster(context, { ...QUICK, client: true }, false, { notify: RECEIVERS });
     const read = reader(world);
-    world.outside.set("shop/b/web", "up");
-    assert.equal(read(10_000).text.match(/shop is served/g)?.length, 1, `${delayMs}`);
-    assert.doesNotMatch(read(70_000).text, /shop is served/, `${delayMs}`);
+    for (const site of ["b", "a"]) world.outside.set(`shop/${site}/web`, "refused");
+    assert.match(read(20_000).text, /NOT SERVED/);
+    for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
+    assert.match(read(20_000).text, /NOT SERVED, as seen from w-b/);
+    world.start(world.process("w-a"));
+    read(10_000 + delayMs);
+    for (const site of ["a", "b"]) world.outside.set(`shop/${site}/web`, "up");
+    assert.equal(read(70_000).text.match(/shop is served/g)?.length, 1, `after ${delayMs} ms`);
   }
 });
 
