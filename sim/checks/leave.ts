@@ -43,7 +43,7 @@ export function watchLeave(world: World, hosts: Hosts): void {
 
   const checkFreeing = (host: Host, group: string): void => {
     if (host.departures.records.has(group)) return;
-    if (!host.passes(group) && world.agenda.nowMs - host.disturbedAtMs > UNDISTURBED_MS)
+    if (!host.admits(group) && world.agenda.nowMs - host.disturbedAtMs > UNDISTURBED_MS)
       throw new Violation(NO_GAP, `${host.agent} is freed as primary of ${group}, which it does not serve`);
     const standby = hosts.all.find(
       ({ site, agent }) =>

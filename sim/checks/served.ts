@@ -51,6 +51,8 @@ class Experience {
   knownMs = 0;
   /** The part of `knownMs` in which the agents told it. */
   reportedMs = 0;
+  /** The part of `knownMs` in which a majority's probes failed. */
+  seenDownMs = 0;
   /** The part of `knownMs` in which a message could be sent. */
   sendableMs = 0;
   /** The quiet period that applies to the current outage. */
@@ -122,9 +124,10 @@ export class ServedCheck {
     past.refusedMs = counted(past.refusedMs, isRefused);
     const isAtPrimary = site !== null && result !== "served" && (state.routed?.site ?? site) === site;
     const isReported = isAtPrimary && isRefused && hearsAgents(senses, group, site);
-    const isKnown = isReported || (isAtPrimary && isSeenDown(senses, all, group, site));
+    const isSeen = isAtPrimary && isSeenDown(senses, all, group, site);
     past.reportedMs = counted(past.reportedMs, isReported);
-    past.knownMs = counted(past.knownMs, isKnown);
+    past.seenDownMs = counted(past.seenDownMs, isSeen);
+    past.knownMs = counted(past.knownMs, isReported || isSeen);
     past.sendableMs = counted(past.sendableMs, past.knownMs > 0 && this.#canSend(process));
     past.quietMs = result !== "served" ? Math.max(past.quietMs, this.#quietMs(state, seen)) : 0;
 
@@ -154,7 +157,9 @@ export class ServedCheck {
     const refusal = `that the client fails at ${seen.site} (${seen.result})`;
     if (word?.state === "served" && past.refusedMs > BOUND_MS.served)
       throw wrong(SERVED_IS_TRUE, `has missed for ${Math.round(past.refusedMs)} ms ${refusal}`);
-    const certainMs = Math.max(past.reportedMs, past.knownMs - BOUND_MS.detection);
+    // When the agents fall silent, the probes need their time to take over.
+    const hasEvidence = past.reportedMs > 0 || past.seenDownMs > BOUND_MS.detection;
+    const certainMs = Math.max(past.reportedMs, hasEvidence ? past.knownMs - BOUND_MS.detection : 0);
     if (word?.state !== "not_served" && certainMs > BOUND_MS.word + past.quietMs)
       throw wrong(OUTAGE_IS_TOLD, `has known for ${Math.round(past.knownMs)} ms ${refusal}`);
     if (past.sendableMs > BOUND_MS.page + past.quietMs && !this.#paged.has(group.id))

@@ -59,7 +59,8 @@ export class HeldRestarts {
     const claim = wasJustHeld || known ? this.#data.currentClaimAt(group, source.site) : undefined;
     if (claim === undefined) return false;
     const { role, disk } = claim.facts;
-    if (known === undefined && role === "primary" && !isFailing) return false;
+    const hasLongRefused = (claim.unwritable?.forMs ?? 0) > SETTLE_MS;
+    if (known === undefined && role === "primary" && (!isFailing || hasLongRefused)) return false;
     // The first sign of a quick restart may be its read-only start, reported after the `resume`.
     if (known === undefined && !isHeld && role !== "standby") return false;
 
