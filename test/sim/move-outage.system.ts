@@ -38,6 +38,14 @@ type Scene = Awaited<ReturnType<typeof begin>>;
 
 const killService = ({ world }: Scene) => world.outside.set("shop/a/web", "refused");
 
+/** The service fails too late for a probe to notice before the move is done. */
+function failBeforeRoute({ world }: Scene, site: string): void {
+  const plan = () => world.processes.find(leads)?.witness?.state.groups["shop"]?.plan;
+  const isRouting = () => plan()?.steps.some(({ step, status }) => step === "route" && status === "begun");
+  assert.ok(world.runUntil(() => plan()?.to === site && isRouting() === true, 10_000));
+  world.outside.set(`shop/${site}/web`, "silent");
+}
+
 const CASES: Record<string, (scene: Scene) => unknown> = {
   "a killed service": killService,
   "a power cut": ({ primary }) => primary.powerOff(),
@@ -206,6 +214,24 @@ test("without agents, a rollback's figure counts from the failed move's drain", 
   const backAtMs = rollback?.steps.find(({ step }) => step === "promote")?.finishedAtMs ?? assert.fail();
   assert.ok((rollback?.outage?.upToMs ?? 0) >= backAtMs - drainedAtMs);
 });
+
+for (const agents of [0, 1])
+  test(`the figure includes the move before, if its site failed before it served: ${agents} agents`, async (context) => {
+    const scene = await begin(context, { agents, sites: 3 }, true);
+    const { world, moves, command } = scene;
+    await command("hold shop --reason wait");
+    killService(scene);
+    world.run(10_000);
+    world.outside.hookMs.set("promote", 800);
+    await command("resume shop");
+    failBeforeRoute(scene, "b");
+    world.run(10_000);
+    assert.deepEqual(
+      moves().map(({ to, status }) => `${to} ${status}`),
+      ["a done", "b done", "c done"],
+    );
+    scene.assertTight(1000);
+  });
 
 test("a TTL that was lowered counts until the caches have dropped it", async (context) => {
   const scene = await begin(context, {}, true);

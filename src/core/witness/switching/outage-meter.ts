@@ -2,9 +2,10 @@
  * Measures a move's time without service (model/move-outage.ts). No decision depends on it.
  *
  * The start is fixed with the first step that changes anything, because later evidence misleads: the old service may be
- * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds. Each
- * witness fixes it by its own evidence and clock, since any may lead at the end, and cluster time loses some time with
- * each change of leader. Without evidence for either end there is no figure.
+ * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds, and so does
+ * a move whose site is never seen to serve. Each witness fixes it by its own evidence and clock, since any may lead at
+ * the end, and cluster time loses some time with each change of leader. Without evidence for either end there is no
+ * figure.
  */
 import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
@@ -21,10 +22,10 @@ import {
 import { lookup } from "../../model/group.js";
 import { agentsAt, leaseTerms, needsOneAgent } from "../../model/lease.js";
 import { logVersionOf, OUTAGE_VERSION } from "../../model/log-version.js";
-import { hasActed, type Move, movesOf } from "../../model/move.js";
+import { hasActed, type Move, type MoveStep, movesOf } from "../../model/move.js";
 import { formerTtlLeftMs, type MoveOutage } from "../../model/move-outage.js";
 import { leavesFailedSite } from "../../model/primary-checks.js";
-import type { GroupState, Plan } from "../../model/state.js";
+import type { GroupState, Plan, StepRecord } from "../../model/state.js";
 import { comesAfter, setOf } from "../../model/together.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { GapRecords } from "../leases/gap-records.js";
@@ -55,7 +56,7 @@ interface Start {
   /** The `startedAtMs` of the plan that acted first. */
   readonly planAtMs: number;
   readonly atMonoMs: number;
-  /** Where the names pointed. */
+  /** Where the names pointed; undefined if that is not one known site. */
   readonly routedTo: SiteId | undefined;
   readonly cacheMs: number;
 }
@@ -99,7 +100,7 @@ export class OutageMeter {
     const plans = sinceLastSuccess(state, plan);
     if (start == null || start.planAtMs !== plans.find(hasActed)?.startedAtMs) return undefined;
     if (logVersionOf(this.#context.state) < OUTAGE_VERSION || state.takeover !== undefined) return undefined;
-    const last = plan.steps.findLast(({ step }) => step !== "announce");
+    const last = plan.steps.findLast(isBeforeAnnounce);
     if (last?.status !== "done" || last.finishedAtMs === null) return undefined;
     // `verify` has waited for the checks that only a primary passes.
     if (this.#signsOf(input, plan.to, ({ required }) => required).some(({ isFailing }) => isFailing))
@@ -149,8 +150,9 @@ export class OutageMeter {
   #startOf(input: Input, plan: Plan, actsAtMonoMs: number): Start | null {
     const { config, group, state } = input;
     // The ticket may be at the new site already. After a restore, the log may lack moves.
-    const site = movesOf(state).findLast(({ status }) => status === "done")?.to;
-    if (site === undefined || plan.kind === "initial" || state.ticket.unconfirmed) return null;
+    const arrival = movesOf(state).findLast(({ status }) => status === "done");
+    if (arrival === undefined || plan.kind === "initial" || state.ticket.unconfirmed) return null;
+    const site = arrival.to;
     const signs = this.#signsOf(input, site, isRequiredOfPrimary);
     const failing = signs.filter(({ isFailing, isOverdue }) => isFailing || isOverdue);
     const seen = evaluateSite(config, group, site, this.#context.state.witnesses, state);
@@ -159,14 +161,38 @@ export class OutageMeter {
     if (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong) return null;
     // At a failed site, a check that still passes may just not have been probed again.
     const counted = leavesFailedSite(plan) ? signs : failing;
-    const atMonoMs = Math.min(actsAtMonoMs, ...counted.map(({ wellAtMonoMs }) => wellAtMonoMs));
+    const servedAtMonoMs = Math.min(...counted.map(({ wellAtMonoMs }) => wellAtMonoMs));
+    const atMonoMs = Math.min(actsAtMonoMs, servedAtMonoMs);
     const { nowMs, monoMs } = this.#context.moment;
     const othersSawItSooner = [state.notServed?.sinceMs, seen.verdict === "down" ? seen.sinceMs : null].some(
       (sinceMs) => sinceMs != null && nowMs - sinceMs > monoMs - atMonoMs,
     );
     if (!Number.isFinite(atMonoMs) || othersSawItSooner) return null;
     const cacheMs = Math.max(1000 * cacheSeconds(config, group), formerTtlLeftMs(state.formerTtl, nowMs));
-    return { planAtMs: plan.startedAtMs, atMonoMs, routedTo: state.routed?.site, cacheMs };
+    const start = { planAtMs: plan.startedAtMs, atMonoMs, routedTo: state.routed?.site, cacheMs };
+    // Cluster time can only have lost time, which makes the arrival seem later.
+    const arrivedAtMs = arrival.steps.findLast(isBeforeAnnounce)?.finishedAtMs ?? arrival.endedAtMs;
+    const hasServed = servedAtMonoMs >= monoMs - (nowMs - arrivedAtMs) + config.timings.tickMs;
+    return hasServed ? start : this.#joinedToPrevious(input, start);
+  }
+
+  /** Nothing shows that the site served after the move to it, so the outage of that move may never have ended. */
+  #joinedToPrevious({ config, group, state }: Input, start: Start): Start | null {
+    const [arrival, before] = movesOf(state)
+      .filter(({ status }) => status === "done")
+      .reverse();
+    const previous = this.#starts.get(group.id);
+    if (previous == null || arrival?.outage === undefined) return null;
+    if (before !== undefined && previous.planAtMs <= before.startedAtMs) return null;
+    // That outage may have begun with another group's, whose start is no longer known.
+    if (setOf(config, group.id).some(({ id }) => id !== group.id && comesAfter(config, group.id, id)))
+      return null;
+    return {
+      planAtMs: start.planAtMs,
+      atMonoMs: Math.min(previous.atMonoMs, start.atMonoMs),
+      routedTo: previous.routedTo === start.routedTo ? start.routedTo : undefined,
+      cacheMs: Math.max(previous.cacheMs, start.cacheMs),
+    };
   }
 
   #signsOf(input: Input, site: SiteId, counts: (target: TargetConfig) => boolean): Sign[] {
@@ -208,6 +234,10 @@ export class OutageMeter {
 function sinceLastSuccess(state: GroupState, plan: Plan): readonly (Move | Plan)[] {
   const moves = movesOf(state);
   return [...moves.slice(moves.findLastIndex(({ status }) => status === "done") + 1), plan];
+}
+
+function isBeforeAnnounce({ step }: MoveStep | StepRecord): boolean {
+  return step !== "announce";
 }
 
 function attemptsToAct({ steps }: Plan): number {
