@@ -8,9 +8,10 @@
  *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
  *   fails, its own client check does, or a majority loses the site.
- * - If all witnesses have had good news and a leader for 15 s, and no needed gate was shut, each says "served".
+ * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
  *
- * The bounds count by the slowest witness's clock, and anew for a witness that was paused or restarted.
+ * The bounds count by the slowest witness's clock, and anew for a witness that was paused or restarted, and for a
+ * group that was removed.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { ClientStatus } from "../../src/core/model/clients.js";
@@ -104,9 +105,13 @@ export class ServedCheck {
     const running = processes.filter((one) => one.witness?.config != null && !one.paused);
     const rate = Math.min(1, ...running.map(({ clock }) => clock.rate));
     const listeners = running.map((one) => this.#listenerOf(one));
-    for (const listener of listeners)
-      for (const group of listener.senses.process.witness?.config?.groups.slice(0, GROUPS_MAX) ?? [])
+    for (const listener of listeners) {
+      const groups = listener.senses.process.witness?.config?.groups.slice(0, GROUPS_MAX) ?? [];
+      for (const id of listener.groups.keys())
+        if (!groups.some((one) => one.id === id)) listener.groups.delete(id);
+      for (const group of groups)
         this.#follow(listener, listeners, group, rate * Math.min(gapMs, 2 * EVERY_MS.visit));
+    }
   }
 
   #follow(listener: Listener, all: readonly Listener[], group: GroupConfig, stepMs: number): void {
@@ -141,7 +146,8 @@ export class ServedCheck {
     past.hasGrounds = !isServed || isDoubted || (past.hasGrounds && past.goodNewsMs < BOUND_MS.word);
     const isCalm = (one: Listener): boolean =>
       hasGoodNews(one) && !one.senses.failsClientCheck(group) && one.senses.hasLeader;
-    const isSettled = isServed && state.plan?.status !== "running" && this.#areAllOpen(group, site);
+    const isSettled =
+      isServed && state.plan?.status !== "running" && this.#areAllOpen(group, site) && !this.#isFailing(site);
     past.calmMs = counted(past.calmMs, isSettled && all.every(isCalm));
 
     const isDue = past.refusedMs > BOUND_MS.served || past.knownMs > BOUND_MS.word || !past.hasGrounds;
@@ -178,6 +184,12 @@ export class ServedCheck {
     const isOpen = (agent: string): boolean =>
       this.#hosts.all.some((host) => host.agent === agent && host.admits(group.id));
     return needsOneAgent(group, site) || agentsAt(group, site).every(isOpen);
+  }
+
+  /** A gate stays open for the rest of its lease after its host has failed to renew it, and has said so. */
+  #isFailing(site: SiteId): boolean {
+    const sinceMs = this.#world.agenda.nowMs - BOUND_MS.served;
+    return this.#hosts.all.some((host) => host.site === site && host.failedAtMs > sinceMs);
   }
 
   /** A report that was held up looks new when it arrives, and only the name server knows that a name has changed. */

@@ -124,6 +124,17 @@ for (const isWiped of [false, true])
     },
   );
 
+scenario("the rejoin of a primary that had gone back in time proves nothing either", (seed) => {
+  const scene = new ReportScene(seed, LOSS).settlesAt("a");
+  const restore = backUp(scene.host("a-1"), scene.at("a"), false);
+  scene.world.run(3000);
+  restore();
+  scene.at("a").start();
+  scene.settlesAt("b");
+  scene.until("a is compared", () => scene.group()?.formerSources?.length === 0);
+  assert.equal(scene.group()?.plan?.loss?.setAside, undefined);
+});
+
 scenario("the way back that `codes rejoin_waits` describes keeps the waiting site's writes", (seed) => {
   const scene = new ReportScene(seed, LOSS).settlesAt("a");
   scene.diverge();

@@ -1,8 +1,8 @@
 /** The leader logs what the agents report about their databases, so that these facts outlive every process. */
-import type { Epoch } from "../../base/ids.js";
+import type { Epoch, SiteId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
-import { type DataFacts, isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
+import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
 import { newestOf, shortfall } from "../../model/data-history.js";
 import { lookup } from "../../model/group.js";
 import {
@@ -23,13 +23,22 @@ const SETTLE_MS = 2000;
 
 type Context = Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;
 
+/** What has been seen of a former source's database since the switch of that epoch. */
+interface FormerDatabase {
+  readonly epoch: Epoch;
+  /** It has been neither emptied nor copied. */
+  readonly isKept: boolean;
+  /** It has gone back in time. */
+  readonly isBehind: boolean;
+}
+
 export class DataRecords {
   readonly #context: Context;
   readonly #data: DataWatch;
   /** By group: when a `reached` command became due, and the activity that it will cover. */
   readonly #due = new Map<string, { readonly sinceMonoMs: number; readonly activity: string }>();
-  /** By group and site: whether a former source has kept its database since the switch of that epoch. */
-  readonly #kept = new Map<string, { readonly epoch: Epoch; readonly isKept: boolean }>();
+  /** By group and site. */
+  readonly #kept = new Map<string, FormerDatabase>();
 
   constructor(context: Context, data: DataWatch) {
     this.#context = context;
@@ -52,7 +61,7 @@ export class DataRecords {
           .find((one) => isUnreported(current, site, one));
         const epoch = replacedIn(current, site);
         const hasRejoined = epoch !== undefined && servers.some(({ following }) => following === source.site);
-        const isIntact = epoch !== undefined && this.#isIntact(`${group.id}/${site}`, epoch, servers);
+        const isIntact = epoch !== undefined && this.#isIntact(group, site, epoch);
         if (diverged !== undefined || hasRejoined)
           this.#context.propose(key, {
             kind: "compared",
@@ -83,16 +92,21 @@ export class DataRecords {
   }
 
   /**
-   * Whether a former source still had all its writes when it was compared. An emptied one had none, and only a kind
-   * that can keep `loss: none` is known to store each write before it acknowledges it.
+   * Whether a former source still had all its writes when it was compared. An emptied one had none, and one that went
+   * back in time had lost some. Only a kind that can keep `loss: none` is known to store each write before it
+   * acknowledges it.
    */
-  #isIntact(key: string, epoch: Epoch, [facts]: readonly DataFacts[]): boolean {
+  #isIntact(group: GroupConfig, site: SiteId, epoch: Epoch): boolean {
+    const key = `${group.id}/${site}`;
+    const [facts] = this.#data.currentFactsAt(group, site);
     const known = this.#kept.get(key);
     // A leader that has not watched the rejoin cannot tell whether it was a copy.
     const wasKept = known?.epoch === epoch ? known.isKept : facts?.following === undefined;
     const isKept = wasKept && facts?.role !== "empty" && facts?.progress === undefined;
-    this.#kept.set(key, { epoch, isKept });
-    if (facts === undefined || facts.whyAsynchronous !== undefined) return false;
+    const wasBehind = known?.epoch === epoch && known.isBehind;
+    const isBehind = wasBehind || this.#data.currentClaimAt(group, site)?.behind !== undefined;
+    this.#kept.set(key, { epoch, isKept, isBehind });
+    if (isBehind || facts === undefined || facts.whyAsynchronous !== undefined) return false;
     return (
       logVersionOf(this.#context.state) >= INTACT_VERSION && (isKept || facts.diverged?.transactions === 0)
     );
