@@ -35,6 +35,7 @@ export interface Service {
   readonly port: number;
 }
 
+export const PROBE_INTERVAL_MS = 1000;
 const ENTRY = fileURLToPath(new URL("../main.js", import.meta.url));
 const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
 /** The drain hook: takes a second, then waits until the file in its argument is gone. */
@@ -240,7 +241,7 @@ sites: [a, b]
 # Patient elections: this machine is shared by all nine processes, and a busy one stops each of them for a second.
 timings: { profile: fast, tick: 100ms, heartbeat: 300ms, electionMin: 2s, electionMax: 3s, viewInterval: 1s, viewTimeout: 10s }
 # A killed service refuses connections at once; a longer timeout tolerates a slow one, but notices a lost site later.
-probes: { interval: 1s, confirm: 300ms, timeout: ${isScripted ? "5s" : "500ms"} }
+probes: { interval: ${PROBE_INTERVAL_MS / 1000}s, confirm: 300ms, timeout: ${isScripted ? "5s" : "500ms"} }
 dns:
   zones:
     shop.demo: { nameServers: [ns.shop.demo], contact: hostmaster@shop.demo, ttl: 1s, records: { ns.shop.demo: { A: 127.0.0.1 } } }

@@ -9,12 +9,13 @@
  * - verify: until every listed server agreed.
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { connectAdmin } from "../../client/connection.js";
 import { siteId } from "../../core/base/ids.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { queryDns } from "../../io/dns-client/query.js";
-import { ADDRESS, GROUP, type Lab, NAME } from "./lab.js";
+import { ADDRESS, GROUP, type Lab, NAME, PROBE_INTERVAL_MS } from "./lab.js";
 import { type Observer, REPLY_MS } from "./observer.js";
 
 /** How long each part of a switch took. Unit: ms. */
@@ -41,6 +42,8 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   await observer.expect("site a becomes primary", TIMEOUT_MS, 0, isDone);
   await expectName(lab, "a");
   await expectBothUp(lab);
+  // The failover's time without service counts from a probe that passed after the first switch.
+  await sleep(2 * PROBE_INTERVAL_MS, undefined, { ref: false });
   say(`  All three witnesses answer ${NAME} with the address of site a, ${ADDRESS["a"]}.`);
 
   say("2 of 5: the api service of site a is killed; the group must fail over to site b.");
