@@ -25,11 +25,11 @@ async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, ha
   await scene.command("hold shop --reason wait");
   await scene.command("resume shop");
   const moves = () => movesOf(world.processes.find(leads)?.witness?.state.groups["shop"] ?? assert.fail());
-  /** The check has seen to it that the last figure is not too small. */
+  /** A command that is running would swallow the check's own complaint about a figure that is too small. */
   const assertTight = (slackMs = 500) => {
     const { upToMs, trueMs } = check.compared.at(-1) ?? assert.fail("no figure was compared");
     assert.equal(moves().at(-1)?.outage?.upToMs, upToMs);
-    assert.ok(upToMs - trueMs <= slackMs, `${upToMs} ms for ${trueMs} ms`);
+    assert.ok(upToMs >= trueMs && upToMs - trueMs <= slackMs, `${upToMs} ms for ${trueMs} ms`);
   };
   return Object.assign(scene, { moves, assertTight });
 }
@@ -232,6 +232,23 @@ for (const agents of [0, 1])
     );
     scene.assertTight(1000);
   });
+
+test("the figure includes one check's failure that ended after another's began", async (context) => {
+  const scene = await begin(context, { agents: 0, oneCheck: false }, true);
+  const { world, command } = scene;
+  await command("hold shop --reason wait");
+  world.run(1000);
+  killService(scene);
+  world.run(10_000);
+  world.outside.set("shop/a/api", "silent");
+  world.run(100);
+  world.outside.set("shop/a/web", "up");
+  world.run(5000);
+  world.outside.hookMs.set("promote", 800);
+  await command("resume shop");
+  world.run(5000);
+  scene.assertTight();
+});
 
 test("a TTL that was lowered counts until the caches have dropped it", async (context) => {
   const scene = await begin(context, {}, true);

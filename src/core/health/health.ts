@@ -67,6 +67,8 @@ import {
   wasLastDown,
 } from "./verdict.js";
 
+export type { Lapse } from "./unheard.js";
+
 export {
   ClientWatch,
   DataWatch,

@@ -22,7 +22,10 @@ import type { HostSilence } from "./host-silence.js";
 import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
 import type { SameHostTargets } from "./same-host-targets.js";
 import { type PathLoss, RUN_MAX } from "./silence.js";
-import type { HeardTimes } from "./unheard.js";
+import type { HeardTimes, Lapse } from "./unheard.js";
+
+/** A lost probe is a lapse too, and must not displace a long one at once. */
+const LAPSES_MAX = 8;
 
 /** The network path to a host, shared by all its targets. */
 export interface Path {
@@ -75,6 +78,7 @@ export class TargetWatch {
   #answeredMs: number | null = null;
   /** The same, unless the target was still down after it. */
   #wellMs: number | null = null;
+  #lapses: readonly Lapse[] | undefined;
   /** When the first failed probe since the target was last healthy was sent; null if none has failed. */
   #failingSinceMs: number | null = null;
   /** How many results in a row gave no verdict, or showed that a failure would give none. */
@@ -152,6 +156,7 @@ export class TargetWatch {
       answeredMs: this.config.confirmMs !== undefined && this.#definites > 0 ? null : this.#answeredMs,
       failingSinceMs: this.#failingSinceMs,
       ...(this.#wellMs !== null && { wellMs: this.#wellMs }),
+      ...(this.#lapses && { lapses: this.#lapses }),
     };
   }
 
@@ -168,10 +173,18 @@ export class TargetWatch {
     else this.#onAnswer(result, sentMs, nowMs);
     if (result.kind === "ok") {
       this.#answeredMs = sentMs;
-      if (this.opinion !== "down") this.#failingSinceMs = null;
-      if (this.opinion !== "down") this.#wellMs = sentMs;
+      if (this.opinion !== "down") this.#onWell(sentMs);
     } else if (result.kind !== "failed") this.#failingSinceMs ??= sentMs;
     return this.opinion !== before;
+  }
+
+  #onWell(sentMs: number): void {
+    if (this.#failingSinceMs !== null) {
+      const lapse = { fromMs: this.#wellMs ?? -Infinity, untilMs: sentMs };
+      this.#lapses = [...(this.#lapses ?? []), lapse].slice(-LAPSES_MAX);
+    }
+    this.#failingSinceMs = null;
+    this.#wellMs = sentMs;
   }
 
   /** The witness itself was paused for `gapMs`, which says nothing about the target. True if the opinion changed. */

@@ -15,6 +15,13 @@ import {
 import { agentsAt, agentTarget } from "../model/lease.js";
 import type { UnheardSite } from "../model/observation.js";
 
+/** A failure that has ended, between two probes that passed. Unit: ms, monotonic. */
+export interface Lapse {
+  /** Minus infinity if none had passed before. */
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
 /** When a witness last heard from one target. Unit: ms, monotonic. */
 export interface HeardTimes {
   readonly isDown: boolean;
@@ -24,6 +31,8 @@ export interface HeardTimes {
   readonly failingSinceMs: number | null;
   /** When it last passed without being down. Absent: never, or it is an agent. */
   readonly wellMs?: number;
+  /** The latest ones, oldest first. Absent: there were none, or it is not probed. */
+  readonly lapses?: readonly Lapse[];
   /** When it recovered, if so recently that a site that failed with it may not be back yet; otherwise absent. */
   readonly recoveredMs?: number;
 }

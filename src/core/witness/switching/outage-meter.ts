@@ -9,7 +9,7 @@
  */
 import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
-import { type Detector, evaluateSite } from "../../health/health.js";
+import { type Detector, evaluateSite, type Lapse } from "../../health/health.js";
 import {
   type ClusterConfig,
   cacheSeconds,
@@ -50,6 +50,7 @@ interface Sign {
   readonly isOverdue?: boolean;
   /** When it last showed that clients were served; minus infinity if it never did. */
   readonly wellAtMonoMs: number;
+  readonly lapses?: readonly Lapse[];
 }
 
 interface Start {
@@ -161,19 +162,23 @@ export class OutageMeter {
     if (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong) return null;
     // At a failed site, a check that still passes may just not have been probed again.
     const counted = leavesFailedSite(plan) ? signs : failing;
-    const servedAtMonoMs = Math.min(...counted.map(({ wellAtMonoMs }) => wellAtMonoMs));
-    const atMonoMs = Math.min(actsAtMonoMs, servedAtMonoMs);
     const { nowMs, monoMs } = this.#context.moment;
+    // Cluster time can only have lost time, which makes the arrival seem later.
+    const arrivedAtMs = arrival.steps.findLast(isBeforeAnnounce)?.finishedAtMs ?? arrival.endedAtMs;
+    const arrivedAtMonoMs = monoMs - (nowMs - arrivedAtMs) + config.timings.tickMs;
+    // A check that passes again may have been failing when another began to.
+    const servedAtMonoMs = beforeLapses(
+      Math.min(...counted.map(({ wellAtMonoMs }) => wellAtMonoMs)),
+      signs.flatMap(({ lapses = [] }) => lapses).filter(({ untilMs }) => untilMs > arrivedAtMonoMs),
+    );
+    const atMonoMs = Math.min(actsAtMonoMs, servedAtMonoMs);
     const othersSawItSooner = [state.notServed?.sinceMs, seen.verdict === "down" ? seen.sinceMs : null].some(
       (sinceMs) => sinceMs != null && nowMs - sinceMs > monoMs - atMonoMs,
     );
     if (!Number.isFinite(atMonoMs) || othersSawItSooner) return null;
     const cacheMs = Math.max(1000 * cacheSeconds(config, group), formerTtlLeftMs(state.formerTtl, nowMs));
     const start = { planAtMs: plan.startedAtMs, atMonoMs, routedTo: state.routed?.site, cacheMs };
-    // Cluster time can only have lost time, which makes the arrival seem later.
-    const arrivedAtMs = arrival.steps.findLast(isBeforeAnnounce)?.finishedAtMs ?? arrival.endedAtMs;
-    const hasServed = servedAtMonoMs >= monoMs - (nowMs - arrivedAtMs) + config.timings.tickMs;
-    return hasServed ? start : this.#joinedToPrevious(input, start);
+    return servedAtMonoMs >= arrivedAtMonoMs ? start : this.#joinedToPrevious(input, start);
   }
 
   /** Nothing shows that the site served after the move to it, so the outage of that move may never have ended. */
@@ -201,14 +206,18 @@ export class OutageMeter {
     const checks = targets.flatMap(({ id, probe, intervalMs }): Sign | [] => {
       const key = targetKey(group.id, site, id);
       if (state.newChecks?.includes(key) || this.#parts.failureAges.isOutvoted(key)) return [];
-      const { failingSinceMs = null, wellMs = -Infinity } = this.#parts.detector.timesOf(key) ?? {};
+      const {
+        failingSinceMs = null,
+        wellMs = -Infinity,
+        lapses = [],
+      } = this.#parts.detector.timesOf(key) ?? {};
       const isFailing = failingSinceMs !== null;
       if (probe.kind === "heartbeat" && !isFailing) return [];
       // A monitoring server may report a failure any time after it began.
       if (asksMonitor(probe)) return isFailing ? { isFailing, wellAtMonoMs: -Infinity } : [];
       const isOverdue =
         Number.isFinite(wellMs) && this.#context.monoMs - wellMs > MISSED_INTERVALS * intervalMs;
-      return { isFailing, isOverdue, wellAtMonoMs: wellMs };
+      return { isFailing, isOverdue, wellAtMonoMs: wellMs, lapses };
     });
     return [...checks, ...this.#agentSigns(input, site)];
   }
@@ -234,6 +243,12 @@ export class OutageMeter {
 function sinceLastSuccess(state: GroupState, plan: Plan): readonly (Move | Plan)[] {
   const moves = movesOf(state);
   return [...moves.slice(moves.findLastIndex(({ status }) => status === "done") + 1), plan];
+}
+
+/** The latest time, up to `atMs`, that is in none of the lapses. */
+function beforeLapses(atMs: number, lapses: readonly Lapse[]): number {
+  const lapse = lapses.find(({ fromMs, untilMs }) => fromMs < atMs && atMs < untilMs);
+  return lapse === undefined ? atMs : beforeLapses(lapse.fromMs, lapses);
 }
 
 function isBeforeAnnounce({ step }: MoveStep | StepRecord): boolean {
