@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
+import { Violation } from "../../sim/violation.js";
 import { probeDatabases } from "../../sim/world/database-checks.js";
 import { World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
@@ -40,7 +41,18 @@ export async function cluster(
     world.run(500);
     return answers[0] ?? assert.fail("no answer");
   };
-  const backend = Object.assign(new SampleBackend(), { answer });
+  // The server would turn a checker's objection into a failed call, which the command then repeats.
+  const thrown: unknown[] = [];
+  const backend = Object.assign(new SampleBackend(), {
+    answer: (request: AdminRequest): AdminResponse => {
+      try {
+        return answer(request);
+      } catch (error) {
+        thrown.push(error);
+        throw error;
+      }
+    },
+  });
   const server = await startAdminServer({
     address: "127.0.0.1:0",
     backend,
@@ -48,7 +60,12 @@ export async function cluster(
     version: "0.1.0",
   });
   context.after(() => server.close(0));
-  const command = (line: string) => run([...line.split(" "), "-a", `127.0.0.1:${server.port}`]);
+  const command = async (line: string) => {
+    const result = await run([...line.split(" "), "-a", `127.0.0.1:${server.port}`]);
+    const violation = thrown.find((one) => one instanceof Violation);
+    if (violation !== undefined) throw violation;
+    return result;
+  };
   const report = (): GroupReport => {
     const response = world.process(asked).witness?.status();
     return (response?.kind === "status" ? response.status.groups[0] : undefined) ?? assert.fail("no status");
