@@ -341,6 +341,50 @@ scenario("C8: accepting one restore covers no older one", (seed) => {
   staysReadOnly(scene);
 });
 
+/** b is restored as it takes over. The rollback returns mail to a, but cannot drain shop. */
+function afterSplitRollback(seed: number) {
+  const scene = new DataScene(seed, LOSS, { groups: 2, together: "with" }).settlesAt("a");
+  const restore = snapshot(scene, "b");
+  scene.world.run(4000);
+  scene.switchover("b");
+  scene.until("b is the source", () => scene.group()?.source?.site === "b");
+  restore();
+  scene.until("the rollback fails", () => scene.group()?.plan?.status === "failed", 60_000);
+  scene.movesTo("a", "mail");
+  scene.hold();
+  scene.at("a").start();
+  scene.insist({ ...ACCEPT, site: siteId("b") });
+  scene.stays();
+  assert.match(
+    reportOf(scene).data?.sites[0]?.unfit ?? "",
+    /last position of the database at b is not known/,
+  );
+  return scene;
+}
+
+scenario("C8: an accepted restore serves, although a rollback has taken its partner elsewhere", (seed) => {
+  const scene = afterSplitRollback(seed);
+  scene.resume();
+  scene.settlesAt("b");
+  assert.equal(reportOf(scene).standing.code, "apart");
+  scene.switchover("a");
+  scene.writesAt("a");
+});
+
+scenario("C8: if that site is lost instead, status names the command that gives up its data", (seed) => {
+  const scene = afterSplitRollback(seed);
+  scene.host("b-1").powerOff();
+  scene.stays();
+  scene.resume();
+  scene.stays();
+  assert.match(
+    reportOf(scene).standing.message,
+    /bring b back.*`pointsman switchover shop --to a --despite-checks`$/,
+  );
+  scene.switchover("a", { despiteChecks: true });
+  scene.writesAt("a");
+});
+
 /** The witnesses are restored to before a move to b, whose writes a lacks. */
 function afterMissedMove(seed: number, loss: number | "none") {
   const scene = new DataScene(seed, loss).settlesAt("a");

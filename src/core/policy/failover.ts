@@ -109,6 +109,7 @@ function backToSource(input: PolicyInput, failed: string): Wanted | null {
   if (plan?.acceptsLoss === true || isSourceInDoubt(state) || state.failedSites.includes(holder)) return null;
   const key = targetKey(group.id, holder, DATA_TARGET);
   const data = verdictOn(input, holder).targets.find(({ target }) => target.includes(key));
+  if (data?.verdict === "unknown") return stayWithData(input, failed, source.site);
   if (data?.verdict !== "down") return null;
   const unfit = `${failed}, and site ${holder} is not fit to take over (${data.answer ?? DATA_TARGET})`;
   const others = otherSites(input, holder).filter((site) => site !== source.site);
@@ -118,6 +119,19 @@ function backToSource(input: PolicyInput, failed: string): Wanted | null {
   if (!source.synced.includes(holder)) return null;
   const remedy = `bring ${source.site} back, or accept the loss of data with ${forceCommand(group.id, holder)}`;
   return stay(input, "no_candidate", [unfit, ...passed, remedy].join("; "));
+}
+
+/**
+ * A set continues where its other members serve, but the data there may be of unknown fitness until the source is
+ * writable again. A member that holds its ticket at the source therefore continues there, as it would alone.
+ */
+function stayWithData(input: PolicyInput, failed: string, source: SiteId): Wanted | null {
+  const { group, merged, state } = input;
+  const own = merged?.find((one) => one.group.id === group.id)?.state.ticket;
+  if (own?.status !== "held" || own.site !== source) return null;
+  if (whyNotCandidate(input, source, group.stabilityMs) !== null) return null;
+  const doubt = `the data of ${group.id} at site ${state.ticket.site} is not known to be fit`;
+  return switchTo(input, "failover", source, `${failed}, and ${doubt}; site ${source} is up and stable`);
 }
 
 /** The last plan failed permanently and left the ticket where it was: continue with the best candidate. */

@@ -13,7 +13,14 @@ import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";
 import type { Wanted } from "./approval.js";
-import { isHeardSince, type PolicyInput, verdictOn, whyNotCandidate, whyUnfit } from "./candidates.js";
+import {
+  isHeardSince,
+  type PolicyInput,
+  verdictOn,
+  whyNotCandidate,
+  whyNotUp,
+  whyUnfit,
+} from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { budgetLeftMs } from "./limits.js";
 import { placementOf } from "./placement.js";
@@ -87,7 +94,7 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
     if (why !== null)
       return wait(
         "partner_blocks",
-        `${idsOf(movers)} should move to ${to} together, but ${mover.group.id} ${why}; ${reason}`,
+        `${idsOf(movers)} should move to ${to} together, but ${mover.group.id} ${why}; ${reason}${howToGiveUpData(mover, to)}`,
       );
   }
   const unheard = movers.find(
@@ -109,6 +116,16 @@ function whyStuck(mover: PolicyInput, to: SiteId, isRetry: boolean): string | nu
   if (!isRetry && budgetLeftMs(mover) > 0) return "has used up its automatic switches";
   const why = whyNotCandidate(mover, to, group.stabilityMs);
   return why === null ? null : `cannot: site ${to} ${why}`;
+}
+
+/** No standby can catch up with a database that a failed switch left at a lost site, so waiting may never help. */
+function howToGiveUpData(mover: PolicyInput, to: SiteId): string {
+  const source = mover.state.source?.site;
+  if (source === undefined || isSettled(mover) || verdictOn(mover, source).verdict !== "down") return "";
+  const isOnlyUnfit = whyNotUp(mover, to, mover.group.stabilityMs) === null && whyUnfit(mover, to) !== null;
+  return isOnlyUnfit
+    ? `; bring ${source} back, or accept the loss of data with ${forceCommand(mover.group.id, to)}`
+    : "";
 }
 
 /** Merges the members that have had a primary into one group. The rest are left out, or they could move these. */
