@@ -101,6 +101,8 @@ export class ClientStatuses {
       isLarge && evidence !== undefined && !evidence.checked ? this.#statusOf(evidence) : undefined;
     if (status?.state === "served") this.#served.set(id, status);
     else this.#served.delete(id);
+    if (evidence?.failure !== undefined && evidence.state.plan !== null)
+      this.#timers.onPlan(evidence.state.plan, this.#context.moment);
     if (evidence?.failure !== undefined)
       this.#timers.onFailure(id, evidence.failure, this.#whyQuiet(evidence) !== undefined, monoMs);
     else if (evidence?.parts.every(({ state }) => state === "works")) this.#timers.end(id);
@@ -268,7 +270,7 @@ export class ClientStatuses {
     if (isMoving && plan.kind !== "failover") {
       const failingMs = this.#timers.ageMs(group.id, moment.monoMs);
       // A rollback shares the allowance of the move that it undoes.
-      const movingMs = plan.kind === "rollback" ? failingMs : moment.nowMs - plan.startedAtMs;
+      const movingMs = plan.kind === "rollback" ? failingMs : this.#timers.planAgeMs(plan, moment);
       if (Math.min(failingMs, movingMs) < PLANNED_MS) return plan.kind === "initial" ? "start" : "move";
     }
     const isStopped = failure?.part === "gate" && !this.#hasLeader;

@@ -1,10 +1,14 @@
 /** For how long each group has had a failing part, and whether that is an outage yet. Times are monotonic. */
+import type { Plan } from "../../model/state.js";
+import type { WitnessContext } from "../witness-context.js";
 import type { PartEvidence } from "./service-parts.js";
 
 /** Longer than the restart of a service, or a failover that goes well. A storage error is told before its failover. */
 const LASTING_MS = { storage: 3000, other: 10_000 };
 /** The evidence lags behind the end of a move or a restart. Unit: ms. */
 const SETTLE_MS = 3000;
+
+type Moment = WitnessContext["moment"];
 
 interface Timer {
   readonly sinceMs: number;
@@ -18,6 +22,8 @@ interface Timer {
 
 export class OutageTimers {
   readonly #timers = new Map<string, Timer>();
+  /** By failing group: when its last plan began. */
+  readonly #plans = new Map<string, { readonly epoch: number; readonly sinceMs: number }>();
 
   /** The groups that are failing, or have just been. */
   get groups(): Iterable<string> {
@@ -36,6 +42,10 @@ export class OutageTimers {
     });
   }
 
+  onPlan(plan: Plan, moment: Moment): void {
+    this.#plans.set(plan.group, { epoch: plan.epoch, sinceMs: moment.monoMs - this.planAgeMs(plan, moment) });
+  }
+
   /** An agent that keeps restarting must not keep its failure from ever lasting. */
   onUnknown(group: string, nowMs: number): void {
     const last = this.#timers.get(group);
@@ -45,6 +55,7 @@ export class OutageTimers {
 
   end(group: string): void {
     this.#timers.delete(group);
+    this.#plans.delete(group);
   }
 
   /** After a pause of this witness, whose evidence is then as old as the pause. */
@@ -55,6 +66,12 @@ export class OutageTimers {
   /** The time since the failure began; 0 if it has not been timed yet. */
   ageMs(group: string, nowMs: number): number {
     return Math.round(nowMs - (this.#timers.get(group)?.sinceMs ?? nowMs));
+  }
+
+  /** Cluster time stands still without a leader, but the allowance of a planned move must run out. */
+  planAgeMs({ group, epoch, startedAtMs }: Plan, { nowMs, monoMs }: Moment): number {
+    const known = this.#plans.get(group);
+    return Math.max(nowMs - startedAtMs, known?.epoch === epoch ? monoMs - known.sinceMs : 0);
   }
 
   /** `moreMs`: beyond the usual time. */

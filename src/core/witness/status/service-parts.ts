@@ -147,9 +147,12 @@ export class ServiceParts {
     return fails(stoppedText(this.#context, group, site, facts));
   }
 
-  /** A person or a lost cluster has changed a managed name, so clients may reach another site, and another gate. */
+  /** Clients may reach another site, and another gate: the first route is yet to be set, or somebody has changed it. */
   #misdirection(state: GroupState): Evidence | undefined {
     if (state.observed !== undefined) return undefined;
+    const route = state.plan?.steps.find(({ step }) => step === "route");
+    if (state.routed === null && route !== undefined && route.status !== "done")
+      return unknown(`the traffic of ${state.id} has not been moved to its primary yet`);
     const isLogged = Object.values(this.#context.state.witnesses).some(
       ({ stale, preflights = {} }) =>
         !stale && currentFaults(lookup(preflights, state.id), state).some(isMisdirected),
