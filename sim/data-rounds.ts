@@ -58,7 +58,9 @@ function isWhole(scene: Scene): boolean {
   const { config, groups } = stateOf(scene) ?? {};
   const { source, plan, notServed } = groups?.[GROUP] ?? {};
   if (config == null || source === undefined || plan?.status !== "done") return false;
-  if (notServed?.database !== undefined) return false;
+  // An outage goes on if a restored cluster's names still lead elsewhere.
+  const named = scene.world.outside.name(GROUP)?.site ?? source.site;
+  if (notServed?.database !== undefined && named === source.site) return false;
   const isSynchronous = findGroup(config, GROUP)?.data?.lossBytes === null;
   return scene.hosts
     .databases(GROUP)

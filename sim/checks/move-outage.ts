@@ -5,6 +5,7 @@
 import type { SiteId } from "../../src/core/base/ids.js";
 import { findGroup, type GroupConfig, isRequiredOfPrimary, targetKey } from "../../src/core/model/config.js";
 import { hasActed, movesOf } from "../../src/core/model/move.js";
+import { leavesFailedSite } from "../../src/core/model/primary-checks.js";
 import { EMPTY_STATE, type GroupState, type Plan, type State } from "../../src/core/model/state.js";
 import { FIRST_GROUPS } from "../document.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -14,6 +15,8 @@ import type { World } from "../world.js";
 const HOLDS = "S7 OutageBoundHolds";
 const STAYS = "S7 OutageNeverChanges";
 const SAMPLE_MS = 25;
+/** A failure this young may not have met a probe yet. Unit: ms. */
+const UNNOTICED_MS = 1000;
 
 /** A time in which every attempt of the client failed. */
 interface Outage {
@@ -98,6 +101,14 @@ export class MoveOutages {
       const { plan } = group;
       if (earlier?.plan?.epoch === plan.epoch && earlier.plan.status === "done") continue;
       if (client.ofMove === null && hasActed(plan)) {
+        const { nowMs } = this.#world.agenda;
+        // A planned move counts from its first step, unless the witnesses could know of an earlier failure.
+        if (
+          !leavesFailedSite(plan) &&
+          client.current !== null &&
+          nowMs - client.current.fromMs < UNNOTICED_MS
+        )
+          client.current = { fromMs: nowMs, untilMs: nowMs };
         client.ofMove = new Set(client.current === null ? [] : [client.current]);
         client.site = this.#world.outside.name(id)?.site;
       }

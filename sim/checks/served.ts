@@ -145,7 +145,11 @@ export class ServedCheck {
     past.goodNewsMs = counted(past.goodNewsMs, hasGoodNews(listener) && !isDoubted);
     past.hasGrounds = !isServed || isDoubted || (past.hasGrounds && past.goodNewsMs < BOUND_MS.word);
     const isCalm = (one: Listener): boolean =>
-      hasGoodNews(one) && !one.senses.failsClientCheck(group) && one.senses.hasLeader;
+      site !== null &&
+      hasGoodNews(one) &&
+      one.senses.hearsOfPrimary(group, site) &&
+      !one.senses.failsClientCheck(group) &&
+      one.senses.hasLeader;
     const isSettled =
       isServed && state.plan?.status !== "running" && this.#areAllOpen(group, site) && !this.#isFailing(site);
     past.calmMs = counted(past.calmMs, isSettled && all.every(isCalm));

@@ -23,6 +23,8 @@ export class Senses {
   readonly #world: World;
   /** By agent and group. */
   readonly #reportedAtMs = new Map<string, number>();
+  /** `AGENT GROUP`, if its last report had a primary database. */
+  readonly #primaries = new Set<string>();
   /** By check. */
   readonly #results = new Map<string, ProbeResult["kind"]>();
   /** By name. */
@@ -38,8 +40,12 @@ export class Senses {
     if (input.kind === "probed") this.#results.set(input.target, input.result.kind);
     if (input.kind === "beat") this.#beatAtMs.set(input.name, this.#world.agenda.nowMs);
     if (input.kind !== "agent_report") return;
-    for (const { group } of input.report.groups)
-      this.#reportedAtMs.set(`${input.report.agent} ${group}`, this.#world.agenda.nowMs);
+    for (const { group, data } of input.report.groups) {
+      const key = `${input.report.agent} ${group}`;
+      this.#reportedAtMs.set(key, this.#world.agenda.nowMs);
+      if (data?.facts.role === "primary") this.#primaries.add(key);
+      else this.#primaries.delete(key);
+    }
   }
 
   /** It leads, or has just heard a leader. */
@@ -54,6 +60,12 @@ export class Senses {
 
   hearsAll(group: GroupConfig, site: SiteId): boolean {
     return agentsAt(group, site).every((agent) => this.hears(agent, group.id));
+  }
+
+  /** False if the group has a database, and no agent of the site can read it as the primary. */
+  hearsOfPrimary(group: GroupConfig, site: SiteId): boolean {
+    const isPrimary = (agent: string): boolean => this.#primaries.has(`${agent} ${group.id}`);
+    return group.data === undefined || agentsAt(group, site).some(isPrimary);
   }
 
   failsClientCheck({ id, client }: GroupConfig): boolean {
