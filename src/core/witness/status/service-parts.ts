@@ -15,7 +15,8 @@ import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
 import { agentsAt, agentTarget, leaseTerms, needsOneAgent } from "../../model/lease.js";
 import { isMisdirected } from "../../model/legacy-text.js";
-import type { SiteVerdict } from "../../model/observation.js";
+import type { SiteVerdict, TargetVerdict } from "../../model/observation.js";
+import { isServiceExpected, primaryChecks } from "../../model/primary-checks.js";
 import { currentFaults } from "../../model/readiness.js";
 import type { GroupState } from "../../model/state.js";
 import { claimsOf } from "../leases/agent-faults.js";
@@ -230,13 +231,17 @@ export class ServiceParts {
       return unknown(`one host at ${site} has failed (${trouble})`);
     if (verdict === undefined) {
       const own = this.#detector.ownProbes(this.#context.state, group).find((one) => one.site === site);
-      return own?.opinion === "up" && runningPlan(state) === null
+      const hasAllChecks = primaryChecks(group, site).length === 0 || isServiceExpected(state, site);
+      return own?.opinion === "up" && runningPlan(state) === null && hasAllChecks
         ? works(`the checks of ${site} pass at ${this.#context.self}`)
         : unknown(`${this.#context.self} hears no leader, and cannot tell whether ${site} serves`);
     }
     const agents = agentsAt(group, site).map((agent) => targetKey(group.id, site, agentTarget(agent)));
+    // A cold standby's check cannot fail a site that is still starting, but clients need it to pass.
+    const isNeeded = ({ required, atPrimary, isIdle }: TargetVerdict): boolean =>
+      required || (atPrimary === true && (isIdle !== true || state.ticket.site !== null));
     const checks = verdict.targets.filter(
-      (one) => one.required && !one.isNew && !agents.includes(one.target),
+      (one) => isNeeded(one) && !one.isNew && !agents.includes(one.target),
     );
     const failed = checks.find((one) => one.verdict === "down");
     if (failed !== undefined) {
