@@ -76,11 +76,14 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     if (one.isDown) one.downMs = world.agenda.nowMs;
   };
 
+  /** A result is outdated if the configuration has changed the check's port since its probe was sent. */
+  const ports = new Map<string, { readonly isWrong: boolean; readonly firstProbe: number }>();
   /** Where probes overlap, a result is outdated once a later probe was answered. */
   const answered = new Map<string, number>();
   const isOvertaken = ({ id, incarnation }: Process, { target, probe, result }: Probed): boolean => {
-    if (!hasConfirm) return false;
     const place = `${id} ${incarnation} ${target}`;
+    if (probe < (ports.get(place)?.firstProbe ?? 0)) return true;
+    if (!hasConfirm) return false;
     if (probe < (answered.get(place) ?? 0)) return true;
     if (result.kind !== "ambiguous") answered.set(place, probe);
     return false;
@@ -138,12 +141,14 @@ export function watchAlarms(world: World, hosts: Hosts): void {
       if (input.kind === "probed" && input.result.kind !== "failed" && !isOvertaken(process, input))
         count(id, input.target, input.result.kind === "ok");
     },
-    onEffect: ({ id, witness }, effect) => {
+    onEffect: ({ id, incarnation, witness }, effect) => {
       if (effect.kind !== "probe") return;
+      const [place, isWrong] = [`${id} ${incarnation} ${effect.target}`, isWrongPort(effect.spec)];
+      if (ports.get(place)?.isWrong !== isWrong) ports.set(place, { isWrong, firstProbe: effect.probe });
       const [group = "", site] = effect.target.split("/");
       // If the state does not track which checks are new, a mistyped check is a valid reason.
       const isMistyped =
-        isWrongPort(effect.spec) &&
+        isWrong &&
         !world.outside.isWrongPortOpen &&
         witness?.state.groups[group]?.newChecks?.includes(effect.target) !== true;
       const isUp = world.outside.isUp(effect.target, id) && !isMistyped;
