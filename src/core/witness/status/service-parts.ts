@@ -66,6 +66,8 @@ export class ServiceParts {
   readonly #preflights: Pick<PreflightSchedule, "faultsOf">;
   /** By agent: its latest report, direct or relayed. */
   readonly #heard = new Map<string, Heard>();
+  /** The groups with a name that led elsewhere when they were last looked at. */
+  readonly #misdirected = new Set<string>();
 
   constructor(context: WitnessContext, { detector, data, failureAges, preflights }: Observer) {
     this.#context = context;
@@ -159,7 +161,12 @@ export class ServiceParts {
         !stale && currentFaults(lookup(preflights, state.id), state).some(isMisdirected),
     );
     // Without a leader, no finding reaches the log.
-    const isFound = isLogged || this.#preflights.faultsOf(state).some(isMisdirected);
+    const isReported = isLogged || this.#preflights.faultsOf(state).some(isMisdirected);
+    // A new plan outdates the findings, but only its route step corrects the name.
+    const isFound =
+      isReported || (this.#misdirected.has(state.id) && route !== undefined && route.status !== "done");
+    if (isFound) this.#misdirected.add(state.id);
+    else this.#misdirected.delete(state.id);
     return isFound ? unknown(`a name of ${state.id} does not point to its primary`) : undefined;
   }
 
