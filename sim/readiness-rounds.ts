@@ -109,6 +109,9 @@ function expectMove(scene: Scene, said: Readiness, epoch: number, decidedMs: num
     return group?.lastEpoch !== epoch && group?.plan?.status !== "running";
   });
   const { plan } = groupOf(world) ?? {};
+  // Nothing probes a cold standby's service beforehand, and the status has said so.
+  const isCold = said.cautions?.some(({ code }) => code === "cold_standby") === true;
+  if (isCold && plan?.status === "failed" && plan.endReason?.includes("[target_unknown]")) return;
   // If the dark site has a witness, the majority for the preferred standby may be lost with it.
   if (plan?.epoch !== epoch + 1 || plan.status !== "done" || (plan.to !== said.to && !isDark))
     throw new Violation(READY_IS_TRUE, `${what}, and then: ${JSON.stringify(plan)}`);

@@ -111,6 +111,8 @@ export class GapCheck {
 
   #sample(gate: Watched): void {
     const { host, group, current } = gate;
+    // An agent that froze while its gate was opening has never seen it open.
+    if (current === null && !host.isResponsive) return;
     gate.current = host.passes(group) ? "open" : null;
     if (gate.current === "open" || current === null) return;
     const { ticket } = this.#newest.groups[group] ?? {};

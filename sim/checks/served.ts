@@ -6,6 +6,7 @@
  * - A witness *knows* of an outage while the site's agents report to it, or while it has a leader and a majority's
  *   probes of the site fail. After 15 s of the first, or 25 s of either, it says "not served". After 35 s in which it
  *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
+ *   A group that has never started has no outage.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
  *   fails, its own client check does, or a majority loses the site.
  * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
@@ -76,6 +77,8 @@ export class ServedCheck {
   readonly #listeners = new Map<Process, Listener>();
   /** The groups of which the last message to `RECEIVER`, from the log or from any witness, said "not served". */
   readonly #paged = new Set<string>();
+  /** The groups that have served the client, or have finished a plan. */
+  readonly #started = new Set<string>();
   #visitedAtMs = 0;
 
   constructor(world: World, hosts: Hosts) {
@@ -125,9 +128,12 @@ export class ServedCheck {
     const { site, result } = seen;
     const counted = (ms: number, goesOn: boolean): number => (goesOn ? ms + stepMs : 0);
 
+    if (result === "served" || (state.plan !== null && state.plan.status !== "running"))
+      this.#started.add(group.id);
     const isRefused = site !== null && isWatched(group, seen) && !this.#isMisled(senses, group, site);
     past.refusedMs = counted(past.refusedMs, isRefused);
-    const isAtPrimary = site !== null && result !== "served" && (state.routed?.site ?? site) === site;
+    const isOutage = result !== "served" && this.#started.has(group.id);
+    const isAtPrimary = site !== null && isOutage && (state.routed?.site ?? site) === site;
     const isReported = isAtPrimary && isRefused && hearsAgents(senses, group, site);
     const isSeen = isAtPrimary && isSeenDown(senses, all, group, site);
     past.reportedMs = counted(past.reportedMs, isReported);
