@@ -76,7 +76,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
 
     await act(
       t,
-      "a failover fails, its leader is killed in the middle: one mail and one webhook",
+      "a failover fails, its leader is killed in the middle: the failure and the outage are each told once",
       async () => {
         hooks.hold("promote");
         await cluster.kill("a/web");
@@ -115,14 +115,25 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
         await cluster.startWitness(killed);
         await until("the return is told", () => eventsAt(chat).includes(`witness_back ${killed}`));
 
-        assert.deepEqual(eventsAt(pager), [`switch_failed ${GROUP}`]);
-        assert.deepEqual([pager.received.length, smtp.mails.length], [1, 1]);
-        const [{ isEncrypted, user, headers, body } = assert.fail("no mail")] = smtp.mails;
-        assert.deepEqual(
-          [isEncrypted, user, headers["subject"]],
-          [true, MAIL_USER, "failover FAILED for shop (cluster e2e)"],
+        const mailsWith = (text: RegExp) => smtp.mails.filter(({ body }) => text.test(body));
+        await until(
+          "the outage is told",
+          () => eventsAt(pager).includes(`not_served ${GROUP}`) && mailsWith(/NOT SERVED/).length > 0,
         );
-        assert.match(body, /failover of shop to b \(epoch 2\) failed: .*promote/);
+
+        assert.deepEqual(eventsAt(pager).sort(), [`not_served ${GROUP}`, `switch_failed ${GROUP}`]);
+        const [outage, failure] = [/NOT SERVED/, /failover of shop to b \(epoch 2\) failed: .*promote/].map(
+          mailsWith,
+        );
+        assert.deepEqual([outage?.length, failure?.length], [1, 1]);
+        // On a busy machine, both may be due at once.
+        for (const one of smtp.mails) {
+          const news = one === outage?.[0] ? "shop is NOT SERVED" : "failover FAILED for shop";
+          assert.deepEqual(
+            [one.isEncrypted, one.user, one.headers["subject"]],
+            [true, MAIL_USER, `${news} (cluster e2e)`],
+          );
+        }
         for (const event of [
           "credentials token ci",
           "switch_begun shop",
@@ -162,11 +173,12 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
       t,
       "notify test reaches the receivers from each witness, and names the one that fails",
       async () => {
+        const earlier = smtp.mails.length;
         const all = await ask(other, "notify", "test", "ops", "--every-witness");
         assert.equal(all.exit, 0, all.stdout + all.stderr);
         assert.deepEqual(
           smtp.mails
-            .slice(1)
+            .slice(earlier)
             .map(({ headers }) => headers["subject"])
             .sort(),
           WITNESSES.map((id) => `test from ${id} (cluster e2e)`),
