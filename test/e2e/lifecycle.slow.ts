@@ -40,7 +40,11 @@ async function expectMovedToB(on: Deployment, fromMs: number, other: readonly An
 
 async function switchToB(on: Deployment, other: readonly Answer[] = []): Promise<void> {
   const fromMs = clockMs();
-  await typeAt(on, "a", `switchover ${GROUP} --to b`);
+  await until("the switchover is accepted", async () => {
+    const { exit, output } = await on.host("a").type(`pointsman switchover ${GROUP} --to b`);
+    // A site that has just come up is not stable yet.
+    return !/b has been up for .*\[not_eligible\]/.test(output) && { exit, output };
+  }).then(({ exit, output }) => assert.equal(exit, 0, output));
   await expectMovedToB(on, fromMs, other);
 }
 
