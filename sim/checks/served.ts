@@ -11,8 +11,8 @@
  *   fails, its own client check does, or a majority loses the site.
  * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
  *
- * The bounds count by the slowest witness's clock, and anew for a witness that was paused or restarted, and for a
- * group that was removed.
+ * The bounds are measured by the slowest witness's clock. They start again when a witness is paused or restarted, or
+ * when a group is removed.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { ClientStatus } from "../../src/core/model/clients.js";

@@ -6,7 +6,7 @@
  * - Unknown: all that is between.
  *
  * The witnesses' probes pass through a shut gate, and connect to a read-only database, so a passing `client` check
- * makes up for neither. It only stands in for the site's own checks. The leader logs outages and their ends.
+ * proves nothing about either. It replaces only the site's own checks. The leader logs outages and their ends.
  */
 import { memoize } from "../../base/memoize.js";
 import {
