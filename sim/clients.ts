@@ -11,7 +11,7 @@ import type { Invitation } from "../src/core/model/access.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
 import { isSafeToRetry } from "../src/core/model/code.js";
 import type { WitnessConfig } from "../src/core/model/config.js";
-import { HOLD_TIMES_VERSION, logVersionOf } from "../src/core/model/log-version.js";
+import { HOLD_TIMES_VERSION, logVersionOf } from "../src/core/model/log/log-version.js";
 import { type ConfigEdit, configWriteOf } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import type { Process, World } from "./world.js";

@@ -1,9 +1,9 @@
 /** The configuration changes that simulated operators make. Each change has a number that makes it unique. */
 import type { ConfigWrite } from "../src/core/model/admin.js";
+import { stopField } from "../src/core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig, GroupSite } from "../src/core/model/config.js";
 import { CONFIG_TEXTS_MAX, configSourceOf } from "../src/core/model/config-change.js";
-import type { DataConfig } from "../src/core/model/data.js";
-import { stopField } from "../src/core/model/lease.js";
+import type { DataConfig } from "../src/core/model/database/data.js";
 import type { State } from "../src/core/model/state.js";
 import { WRONG_PORT } from "./document.js";
 import { SERVICES_STOP_MS } from "./hosts/service-manager.js";

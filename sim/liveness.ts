@@ -6,9 +6,9 @@
  * failover (S4). Without a majority nothing may be decided at all.
  */
 import { siteId } from "../src/core/base/ids.js";
-import { PRIMARY_SILENT } from "../src/core/model/failsafe.js";
-import { agentTarget, SERVICES_RETRY_MS } from "../src/core/model/lease.js";
-import { LOG_VERSION, logVersionOf } from "../src/core/model/log-version.js";
+import { PRIMARY_SILENT } from "../src/core/model/agents/failsafe.js";
+import { agentTarget, SERVICES_RETRY_MS } from "../src/core/model/agents/lease.js";
+import { LOG_VERSION, logVersionOf } from "../src/core/model/log/log-version.js";
 import type { GroupState, State } from "../src/core/model/state.js";
 import { setOf } from "../src/core/model/together.js";
 import type { Effect } from "../src/core/witness/contract.js";

@@ -4,8 +4,8 @@
  */
 import type { StatusReport } from "../src/core/model/admin.js";
 import { findGroup } from "../src/core/model/config.js";
-import type { Readiness } from "../src/core/model/readiness.js";
 import type { GroupState, State } from "../src/core/model/state.js";
+import type { Readiness } from "../src/core/model/status/readiness.js";
 import { checkSaid, NOTICED_MS, OBSTACLES_HOLD, READY_IS_TRUE } from "./checks/readiness.js";
 import { demand, type Scene } from "./demand.js";
 import type { ReadinessRound } from "./fault-plan.js";

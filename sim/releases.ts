@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type Release, THIS_RELEASE } from "../src/core/model/log-version.js";
+import { type Release, THIS_RELEASE } from "../src/core/model/log/log-version.js";
 import type { Effect, Input } from "../src/core/witness/contract.js";
 import { Witness } from "../src/core/witness/witness.js";
 import type { WitnessOptions } from "../src/core/witness/witness-context.js";

@@ -3,7 +3,7 @@
  */
 
 import { siteId } from "../src/core/base/ids.js";
-import { THIS_RELEASE } from "../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../src/core/model/log/log-version.js";
 import { watchAccess } from "./checks/access.js";
 import { watchAlarms } from "./checks/alarms.js";
 import { checkAnswers } from "./checks/answers.js";

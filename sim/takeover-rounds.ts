@@ -5,7 +5,7 @@
  * and take over on their own side. In the end there must be one cluster with all its voters, which can fail over.
  */
 import type { SiteId } from "../src/core/base/ids.js";
-import { leaseTerms } from "../src/core/model/lease.js";
+import { leaseTerms } from "../src/core/model/agents/lease.js";
 import { votersOf } from "../src/core/model/members.js";
 import { EMPTY_STATE, type State } from "../src/core/model/state.js";
 import type { TakeoverCheck } from "./checks/takeover.js";

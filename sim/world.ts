@@ -8,11 +8,11 @@
 
 import type { WitnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest } from "../src/core/model/admin.js";
-import { isClientKey } from "../src/core/model/clients.js";
 import { type ClusterConfig, isSingleProbe } from "../src/core/model/config.js";
-import { FAILSAFE_VERSION, type Release, THIS_RELEASE } from "../src/core/model/log-version.js";
+import { FAILSAFE_VERSION, type Release, THIS_RELEASE } from "../src/core/model/log/log-version.js";
 import type { ServingSign } from "../src/core/model/observation.js";
 import type { State, StepKey } from "../src/core/model/state.js";
+import { isClientKey } from "../src/core/model/status/clients.js";
 import type { Effect, Input, StateSnapshot } from "../src/core/witness/contract.js";
 import type { Witness } from "../src/core/witness/witness.js";
 import type { WitnessOptions } from "../src/core/witness/witness-context.js";

@@ -2,7 +2,7 @@
  * The last step of a build: writes a forwarding module at each path under `dist` that a release had and that has moved.
  *
  * former-paths.tsv has a former and a present path on each line, relative to `dist/src` and without an extension.
- * A module that was split has several lines. Only paths of 0.2.0 and earlier are listed.
+ * A module that was split has several lines.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

@@ -5,7 +5,7 @@
  * reasons.
  */
 import { allTargets, type TargetKey } from "../../src/core/model/config.js";
-import { DATA_TARGET } from "../../src/core/model/data.js";
+import { DATA_TARGET } from "../../src/core/model/database/data.js";
 import type { State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import type { Input } from "../../src/core/witness/contract.js";

@@ -2,9 +2,9 @@
  * Outsiders cannot control how much a witness stores (S8): no logged text grows beyond what one probe answer can
  * contain, nothing is logged that the log already has, and no more requests are pending than the core allows.
  */
-import type { Envelope } from "../../src/core/model/command.js";
-import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
-import { isSamePreflight } from "../../src/core/model/readiness.js";
+import type { Envelope } from "../../src/core/model/log/command.js";
+import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
+import { isSamePreflight } from "../../src/core/model/status/readiness.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";

@@ -2,7 +2,7 @@
  * A host whose disk says that a group is only observed shuts its gate once it reaches anybody who knows better: a
  * witness, with or without a leader, or an agent of another site (docs/internals/protocol.md, H6).
  */
-import type { AgentReply } from "../../src/core/model/agent.js";
+import type { AgentReply } from "../../src/core/model/agents/agent.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";

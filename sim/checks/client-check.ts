@@ -7,9 +7,10 @@
  * - A lasting failure is reported with and without a leader, and so is its end.
  * - The results never reach the records from which verdicts are made, and their failure starts no failover.
  */
-import { blamedPart, clientKey, isClientKey } from "../../src/core/model/clients.js";
+
 import { cacheSeconds, majority } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
+import { blamedPart, clientKey, isClientKey } from "../../src/core/model/status/clients.js";
 import type { Input } from "../../src/core/witness/contract.js";
 import { demand } from "../demand.js";
 import { Violation } from "../violation.js";

@@ -6,10 +6,10 @@
  * may overlap only after a copy was mistaken for its original.
  */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
-import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
+import type { AgentReply, AgentReport } from "../../src/core/model/agents/agent.js";
+import { allAgents, leaseTerms } from "../../src/core/model/agents/lease.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import { lookup } from "../../src/core/model/group.js";
-import { allAgents, leaseTerms } from "../../src/core/model/lease.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";

@@ -7,12 +7,12 @@
  * - A tick starts no more probes than the rate limit allows.
  */
 import { memoize } from "../../src/core/base/memoize.js";
-import { isClientKey } from "../../src/core/model/clients.js";
+import { watchedOf } from "../../src/core/model/agents/lease.js";
 import { allTargets, type ClusterConfig, groupOfTarget } from "../../src/core/model/config.js";
-import { watchedOf } from "../../src/core/model/lease.js";
-import { logVersionOf } from "../../src/core/model/log-version.js";
+import { logVersionOf } from "../../src/core/model/log/log-version.js";
 import type { ViewPart } from "../../src/core/model/observation.js";
 import type { State } from "../../src/core/model/state.js";
+import { isClientKey } from "../../src/core/model/status/clients.js";
 import type { PolicyInput } from "../../src/core/policy/policy.js";
 import { isFirstRelease } from "../releases.js";
 import { Violation } from "../violation.js";

@@ -1,5 +1,5 @@
 /** Only a source that resumes without log that the witnesses knew of gets a line in the history, once (S12). */
-import { logVersionOf, RESUMED_VERSION } from "../../src/core/model/log-version.js";
+import { logVersionOf, RESUMED_VERSION } from "../../src/core/model/log/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
 import type { Hosts } from "../hosts/hosts.js";

@@ -2,7 +2,7 @@
  * What may be lost when a directory is restored, or an impostor confirms writes (docs/internals/protocol.md, C8 and
  * C9): only what `loss` allows, and the window of writes that the witnesses could not know of.
  */
-import type { Reached } from "../../src/core/model/data.js";
+import type { Reached } from "../../src/core/model/database/data.js";
 import { WRITE_BYTES, type Write } from "../hosts/database.js";
 
 /** The age of a reading when its report is sent. Unit: ms. */

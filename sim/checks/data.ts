@@ -4,9 +4,9 @@
  */
 
 import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
+import { leaseTerms } from "../../src/core/model/agents/lease.js";
 import { findGroup } from "../../src/core/model/config.js";
-import { DISCARD_MAX, isSourceUnwatched } from "../../src/core/model/data.js";
-import { leaseTerms } from "../../src/core/model/lease.js";
+import { DISCARD_MAX, isSourceUnwatched } from "../../src/core/model/database/data.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { type Database, WRITE_BYTES, type Write } from "../hosts/database.js";
 import type { Host } from "../hosts/host.js";

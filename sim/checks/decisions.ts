@@ -4,11 +4,11 @@
  * record.
  */
 import { siteId } from "../../src/core/base/ids.js";
-import type { Command, Envelope } from "../../src/core/model/command.js";
-import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
+import { agentsAt, agentTarget, needsOneAgent } from "../../src/core/model/agents/lease.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
-import { DATA_TARGET } from "../../src/core/model/data.js";
-import { agentsAt, agentTarget, needsOneAgent } from "../../src/core/model/lease.js";
+import { DATA_TARGET } from "../../src/core/model/database/data.js";
+import type { Command, Envelope } from "../../src/core/model/log/command.js";
+import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
 import { movesOf } from "../../src/core/model/move.js";
 import type { GroupState, State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";

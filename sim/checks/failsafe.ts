@@ -6,9 +6,9 @@
  * What an agent knows is derived from the messages that it got, not from what it says.
  */
 import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
-import type { AgentGroupReply, AgentReport } from "../../src/core/model/agent.js";
-import { compareVersions, failsafeOf, NO_VERSION } from "../../src/core/model/failsafe.js";
-import { holderTimerMs, LEASE_DEFAULTS, type LeaseTerms } from "../../src/core/model/lease.js";
+import type { AgentGroupReply, AgentReport } from "../../src/core/model/agents/agent.js";
+import { compareVersions, failsafeOf, NO_VERSION } from "../../src/core/model/agents/failsafe.js";
+import { holderTimerMs, LEASE_DEFAULTS, type LeaseTerms } from "../../src/core/model/agents/lease.js";
 import { EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";

@@ -2,8 +2,9 @@
  * A serving site keeps serving (S5): the first primary chosen automatically is the site that the group's names pointed
  * to, unless a majority has recorded all of its requirements as down.
  */
+
+import { agentsAt, agentTarget } from "../../src/core/model/agents/lease.js";
 import { type GroupConfig, targetKey } from "../../src/core/model/config.js";
-import { agentsAt, agentTarget } from "../../src/core/model/lease.js";
 import type { State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";

@@ -2,9 +2,9 @@
  * Every gap is on record (S7). Watches the kernels' gates, and compares each time in which the primary's was shut with
  * what its agent reported, and that with the history. An agent that has died since may have taken a gap with it.
  */
-import { formatGapLength, type Gap } from "../../src/core/model/gap.js";
-import { holdersOf } from "../../src/core/model/lease.js";
-import { GAPS_VERSION, logVersionOf } from "../../src/core/model/log-version.js";
+import { formatGapLength, type Gap } from "../../src/core/model/agents/gap.js";
+import { holdersOf } from "../../src/core/model/agents/lease.js";
+import { GAPS_VERSION, logVersionOf } from "../../src/core/model/log/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";

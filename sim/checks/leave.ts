@@ -1,7 +1,7 @@
 /**
- * A leave keeps its order (src/core/model/leave.ts): no plan starts once it has begun, a primary is freed only while it
- * serves and after every standby has left for good or was declared off, and an agent does nothing more for a group that
- * it has let go of. one-primary.ts counts a freed primary as serving.
+ * A leave keeps its order (src/core/model/agents/leave.ts): no plan starts once it has begun, a primary is freed only
+ * while it serves and after every standby has left for good or was declared off, and an agent does nothing more for a
+ * group that it has let go of. one-primary.ts counts a freed primary as serving.
  */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { Host } from "../hosts/host.js";

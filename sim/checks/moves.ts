@@ -2,7 +2,7 @@
  * The history of moves is kept (S7): from log version 3 on, every witness lists each finished plan, as it ended, among
  * its group's moves until twenty later ones have finished. Before that version no group has any moves (S9).
  */
-import { logVersionOf } from "../../src/core/model/log-version.js";
+import { logVersionOf } from "../../src/core/model/log/log-version.js";
 import { MOVES_MAX, type Move, movesOf } from "../../src/core/model/move.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";

@@ -2,10 +2,11 @@
  * A planned move heeds its new site (S6): it stops nothing before that site's agents have reported since the decision,
  * and it spends no whole attempt on a site whose agents a majority has lost.
  */
+
+import { agentsAt, agentTarget } from "../../src/core/model/agents/lease.js";
 import { findGroup } from "../../src/core/model/config.js";
 import { currentStep } from "../../src/core/model/group.js";
-import { agentsAt, agentTarget } from "../../src/core/model/lease.js";
-import { LOG_VERSION, logVersionOf } from "../../src/core/model/log-version.js";
+import { LOG_VERSION, logVersionOf } from "../../src/core/model/log/log-version.js";
 import type { Plan, State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import { FIRST_GROUPS } from "../document.js";

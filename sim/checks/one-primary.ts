@@ -6,8 +6,8 @@
  */
 
 import type { AgentEffect } from "../../src/core/agent/contract.js";
-import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
-import { hasUnknownFailsafe } from "../../src/core/model/failsafe.js";
+import { hasUnknownFailsafe } from "../../src/core/model/agents/failsafe.js";
+import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Entry } from "../../src/core/raft/types.js";
 import type { Host } from "../hosts/host.js";

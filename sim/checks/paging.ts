@@ -6,7 +6,7 @@
  * - A receiver that asks for a pause gets it.
  * - A pager's incident is resolved when its condition has ended, and not before.
  */
-import { logVersionOf, PAGING_VERSION } from "../../src/core/model/log-version.js";
+import { logVersionOf, PAGING_VERSION } from "../../src/core/model/log/log-version.js";
 import {
   claimableAtMs,
   type Incident,

@@ -4,7 +4,7 @@
  * could be retried; a step that keeps failing is noted; and a plan marked for rollback is followed by its rollback.
  */
 import { currentStep } from "../../src/core/model/group.js";
-import { logVersionOf, RETRY_NOTE_VERSION } from "../../src/core/model/log-version.js";
+import { logVersionOf, RETRY_NOTE_VERSION } from "../../src/core/model/log/log-version.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import { needsTicket } from "../../src/core/model/step.js";
 import type { Effect } from "../../src/core/witness/contract.js";

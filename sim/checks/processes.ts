@@ -2,7 +2,7 @@
  * An agent reports the end of a watched process as soon as it has lasted for `confirm` (S4), and neither before that
  * nor after the process is back (S5). Times are those of the agent's own ticks.
  */
-import { FEW_GROUPS, GAP_PER_GROUP_MS } from "../../src/core/model/agent-pace.js";
+import { FEW_GROUPS, GAP_PER_GROUP_MS } from "../../src/core/model/agents/agent-pace.js";
 import { type Host, PROCESS_CONFIRM_MS, PROCESS_ENDED } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";

@@ -5,6 +5,7 @@
  * Obstacles are verified against the simulated world, by an independent implementation of the rules.
  */
 import { evaluateGroup } from "../../src/core/health/health.js";
+import { agentsAt } from "../../src/core/model/agents/lease.js";
 import {
   type ClusterConfig,
   findGroup,
@@ -12,9 +13,8 @@ import {
   type GroupSite,
   type TargetConfig,
 } from "../../src/core/model/config.js";
-import { agentsAt } from "../../src/core/model/lease.js";
-import type { Readiness } from "../../src/core/model/readiness.js";
 import type { State } from "../../src/core/model/state.js";
+import type { Readiness } from "../../src/core/model/status/readiness.js";
 import { policyInputOf } from "../../src/core/witness/policy-input.js";
 import { readinessOf } from "../../src/core/witness/status/readiness.js";
 import { FIRST_GROUPS } from "../document.js";

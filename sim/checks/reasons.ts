@@ -10,6 +10,13 @@
  */
 import { siteId } from "../../src/core/base/ids.js";
 import {
+  agentsAt,
+  agentTarget,
+  allWatched,
+  needsOneAgent,
+  watchedOf,
+} from "../../src/core/model/agents/lease.js";
+import {
   allTargets,
   type ClusterConfig,
   findGroup,
@@ -17,7 +24,6 @@ import {
   type TargetConfig,
   targetKey,
 } from "../../src/core/model/config.js";
-import { agentsAt, agentTarget, allWatched, needsOneAgent, watchedOf } from "../../src/core/model/lease.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { type Partner, setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";

@@ -2,8 +2,8 @@
  * No witness is given what its release cannot read (S9): neither an entry, nor a state. It would stop there, and again
  * after each restart.
  */
-import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
-import { logVersionOf, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
+import { logVersionOf, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 

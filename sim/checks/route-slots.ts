@@ -1,8 +1,9 @@
 /**
  * A leader respects the name server's limit on concurrent route steps, and starts them in priority order (S6).
  */
-import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
+
 import { findGroup } from "../../src/core/model/config.js";
+import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
 import { serverLimitsOf } from "../../src/core/model/route.js";
 import type { StepKey } from "../../src/core/model/state.js";
 import { isFirstRelease } from "../releases.js";

@@ -15,10 +15,10 @@
  * when a group is removed.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
-import type { ClientStatus } from "../../src/core/model/clients.js";
+import { agentsAt, needsOneAgent } from "../../src/core/model/agents/lease.js";
 import { type GroupConfig, majority, targetKey } from "../../src/core/model/config.js";
-import { agentsAt, needsOneAgent } from "../../src/core/model/lease.js";
 import type { GroupState } from "../../src/core/model/state.js";
+import type { ClientStatus } from "../../src/core/model/status/clients.js";
 import type { Effect, Input } from "../../src/core/witness/contract.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";

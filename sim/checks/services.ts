@@ -4,7 +4,7 @@
  * them. one-primary.ts checks that they run nowhere else.
  */
 import type { AgentEffect, AgentInput, Slot } from "../../src/core/agent/contract.js";
-import type { AgentGroupReply } from "../../src/core/model/agent.js";
+import type { AgentGroupReply } from "../../src/core/model/agents/agent.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import type { ServiceManager } from "../hosts/service-manager.js";

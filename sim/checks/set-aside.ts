@@ -2,7 +2,7 @@
  * What a rejoin sets aside is reported, and only once (S12). Compares the history with what the simulated databases
  * have found; notifications.ts follows each record from there to the receivers.
  */
-import { logVersionOf, SET_ASIDE_VERSION } from "../../src/core/model/log-version.js";
+import { logVersionOf, SET_ASIDE_VERSION } from "../../src/core/model/log/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
 import type { Database } from "../hosts/database.js";

@@ -2,8 +2,8 @@
  * Groups that move together do so in order, as one, or not at all (S6). Nothing moves automatically to a site under
  * maintenance, or fails back outside its window (S5). An independent implementation of the rules.
  */
-import type { Command } from "../../src/core/model/command.js";
-import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
+import type { Command } from "../../src/core/model/log/command.js";
+import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { type ClusterShape, WINDOW } from "../document.js";
 import { Violation } from "../violation.js";

@@ -1,6 +1,6 @@
 /** What one process of a witness can know about a site, judged by its inputs and never by its conclusions. */
 import { type Epoch, epoch, type SiteId } from "../../src/core/base/ids.js";
-import { clientKey } from "../../src/core/model/clients.js";
+import { agentsAt } from "../../src/core/model/agents/lease.js";
 import {
   type GroupConfig,
   isRequiredOfPrimary,
@@ -8,8 +8,8 @@ import {
   type TargetKey,
   targetKey,
 } from "../../src/core/model/config.js";
-import { agentsAt } from "../../src/core/model/lease.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
+import { clientKey } from "../../src/core/model/status/clients.js";
 import type { Input } from "../../src/core/witness/contract.js";
 import { preflightFaults } from "../world/preflight.js";
 import type { Process, World } from "../world.js";

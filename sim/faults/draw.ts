@@ -1,6 +1,7 @@
 /** Draws single faults for a cluster. */
+
+import { allAgents } from "../../src/core/model/agents/lease.js";
 import { targetKey } from "../../src/core/model/config.js";
-import { allAgents } from "../../src/core/model/lease.js";
 import type { Dice } from "../dice.js";
 import { type ClusterShape, documentOf } from "../document.js";
 import { FAULTS } from "./all.js";

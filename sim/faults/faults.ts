@@ -5,7 +5,7 @@
  *
  * Witnesses are named w-a, w-b, …; a place of the network is a witness, "site a", or "names", the name server.
  */
-import type { DataJob } from "../../src/core/agent/data-job.js";
+import type { DataJob } from "../../src/core/agent/database/job.js";
 import type { StepName } from "../../src/core/model/state.js";
 import type { ClientRequest, Clients } from "../clients.js";
 import type { ConfigEdit } from "../config-edits.js";

@@ -1,5 +1,5 @@
 /** A rolling upgrade, one witness at a time, with some downgrades along the way. */
-import { logVersionOf, type Release, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { logVersionOf, type Release, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { FIRST_RELEASE, isFirstRelease } from "../releases.js";
 import type { Process, World } from "../world.js";
 import type { Family, FaultContext, ReleaseMove } from "./faults.js";

@@ -1,7 +1,9 @@
-/** Carries out an agent's jobs on a simulated database, with no more care than src/core/agent/data-job.ts demands. */
-import type { DataJob } from "../../src/core/agent/data-job.js";
+/**
+ * Carries out an agent's jobs on a simulated database, with no more care than src/core/agent/database/job.ts demands.
+ */
+import type { DataJob } from "../../src/core/agent/database/job.js";
 import type { SiteId } from "../../src/core/base/ids.js";
-import { type DataFacts, DISCARD_MAX } from "../../src/core/model/data.js";
+import { type DataFacts, DISCARD_MAX } from "../../src/core/model/database/data.js";
 import type { StepOutcome } from "../../src/core/model/state.js";
 import { outcome } from "../world/outside.js";
 import { type Database, WRITERS_MAX } from "./database.js";

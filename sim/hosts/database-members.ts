@@ -2,8 +2,8 @@
  * A site whose servers elect a leader among themselves, as Patroni's do. Only the leader has a log, which an
  * election hands on.
  */
-import type { DataJob } from "../../src/core/agent/data-job.js";
-import type { DataFacts } from "../../src/core/model/data.js";
+import type { DataJob } from "../../src/core/agent/database/job.js";
+import type { DataFacts } from "../../src/core/model/database/data.js";
 import type { Database } from "./database.js";
 import { DatabaseJobs, until, type Work } from "./database-jobs.js";
 

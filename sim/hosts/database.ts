@@ -3,8 +3,13 @@
  * Its writers are local, so no gate keeps them out. database-jobs.ts is what the agent does to it.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
-import { DATA_STOP_MS, type DataFacts, type Diverged, type Follower } from "../../src/core/model/data.js";
-import { BRANCHES_MAX, type Branch, withFingerprint } from "../../src/core/model/data-history.js";
+import {
+  DATA_STOP_MS,
+  type DataFacts,
+  type Diverged,
+  type Follower,
+} from "../../src/core/model/database/data.js";
+import { BRANCHES_MAX, type Branch, withFingerprint } from "../../src/core/model/database/history.js";
 import type { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import type { MachineClock } from "../world/clock.js";

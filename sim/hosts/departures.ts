@@ -2,7 +2,7 @@
  * What a host does when a group leaves (src/agent/leave). A primary loses its time limits at once; the record reaches
  * the disk a little later, and the rest takes longer still. The process may end at any point.
  */
-import type { DepartureReport, LeaveRole } from "../../src/core/model/leave.js";
+import type { DepartureReport, LeaveRole } from "../../src/core/model/agents/leave.js";
 import type { Dice } from "../dice.js";
 import type { Host } from "./host.js";
 

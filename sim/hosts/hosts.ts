@@ -2,11 +2,11 @@
 
 import type { AgentEffect, Memory } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
-import type { AgentReport } from "../../src/core/model/agent.js";
+import type { AgentReport } from "../../src/core/model/agents/agent.js";
+import type { FailsafeMessage } from "../../src/core/model/agents/failsafe.js";
+import { agentsAt, leaseTerms, needsOneAgent } from "../../src/core/model/agents/lease.js";
 import { findGroup, type GroupConfig } from "../../src/core/model/config.js";
-import type { FailsafeMessage } from "../../src/core/model/failsafe.js";
-import { agentsAt, leaseTerms, needsOneAgent } from "../../src/core/model/lease.js";
-import { FAILSAFE_VERSION } from "../../src/core/model/log-version.js";
+import { FAILSAFE_VERSION } from "../../src/core/model/log/log-version.js";
 import type { Process, World } from "../world.js";
 import type { Database } from "./database.js";
 import { DatabaseJobs } from "./database-jobs.js";

@@ -6,7 +6,7 @@
  * condition, on the wall clock, closes a slot that expired while the machine slept.
  */
 import type { OpenGate, Slot } from "../../src/core/agent/contract.js";
-import { KERNEL_SLACK_MS } from "../../src/core/model/lease.js";
+import { KERNEL_SLACK_MS } from "../../src/core/model/agents/lease.js";
 import type { Dice } from "../dice.js";
 import type { MachineClock } from "../world/clock.js";
 

@@ -1,5 +1,5 @@
 /** What a release without the failsafe makes of messages: it knows none of the failsafe's fields. */
-import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
+import type { AgentReply, AgentReport } from "../../src/core/model/agents/agent.js";
 import type { PeerMessage } from "../../src/core/witness/contract.js";
 
 export function olderReport({

@@ -1,5 +1,5 @@
 /** The two ways in which hosts are powered off for a failover: by the `powerOff` hook, and by an operator. */
-import { copyName } from "../../src/core/model/agent-faults.js";
+import { copyName } from "../../src/core/model/agents/agent-faults.js";
 import type { AuditRecord, StepOutcome } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Process, World } from "../world.js";

@@ -10,8 +10,8 @@
  * its line and the remedy. scenario-player.ts defines what each verb does.
  */
 import { readDuration } from "../../src/core/base/duration.js";
+import { allAgents } from "../../src/core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
-import { allAgents } from "../../src/core/model/lease.js";
 import type { StepName } from "../../src/core/model/state.js";
 import { STEP_ORDER } from "../../src/core/model/step.js";
 import type { Means } from "../world/outside.js";

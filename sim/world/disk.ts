@@ -4,7 +4,7 @@
  * Only LevelDB's guarantee (batches are atomic) and the ways in which it can break are simulated.
  */
 import { type LogIndex, logIndex, NO_NODE, term, type WitnessId } from "../../src/core/base/ids.js";
-import { decodeState, encodeState } from "../../src/core/model/snapshot.js";
+import { decodeState, encodeState } from "../../src/core/model/log/snapshot.js";
 import type { Entry, HardState } from "../../src/core/raft/types.js";
 import type { Adopted, StateSnapshot } from "../../src/core/witness/contract.js";
 import { decodeEntryKey, encodeEntry, entryKey, NO_HASH } from "../../src/format/entry-codec.js";

@@ -9,8 +9,8 @@
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { GroupConfig, TargetKey } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
-import type { Fault } from "../../src/core/model/readiness.js";
 import type { Plan, StepKey, StepName, StepOutcome } from "../../src/core/model/state.js";
+import type { Fault } from "../../src/core/model/status/readiness.js";
 
 /** `flapping`: alternates between up and refused every `FLAP_MS`. */
 export type ServiceState = "up" | "refused" | "silent" | "wrong" | "slow" | "flapping";

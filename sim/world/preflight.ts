@@ -1,6 +1,7 @@
 /** What a witness's preflight check finds in the simulated world: the same faults that its steps would hit. */
-import type { Fault } from "../../src/core/model/readiness.js";
+
 import type { StepName } from "../../src/core/model/state.js";
+import type { Fault } from "../../src/core/model/status/readiness.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Network } from "./network.js";
 import { NAMES, type Outside } from "./outside.js";

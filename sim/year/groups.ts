@@ -2,7 +2,7 @@
  * The acts that take groups out of the cluster's hands, and bring them back: a removal and its rollback, or `leave`,
  * `add` and `enable` (docs/operate/changes.md and leave.md). A takeover or a restore may come in between.
  */
-import { isSourceUnwatched } from "../../src/core/model/data.js";
+import { isSourceUnwatched } from "../../src/core/model/database/data.js";
 import { setOf } from "../../src/core/model/together.js";
 import type { Dice } from "../dice.js";
 import { Violation } from "../violation.js";

@@ -1,6 +1,6 @@
 /** The operator's part in `leave` and `add`. What holds up a leave is repaired only as the cluster's messages say. */
 import type { AdminResponse } from "../../src/core/model/admin.js";
-import { anyGroup, awaitedAgents } from "../../src/core/model/leave.js";
+import { anyGroup, awaitedAgents } from "../../src/core/model/agents/leave.js";
 import type { Dice } from "../dice.js";
 import type { Host } from "../hosts/host.js";
 import type { Absence, Operator } from "./operator.js";

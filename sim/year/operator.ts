@@ -1,10 +1,10 @@
 /** The operator of the ending `year`: the commands at hand, and the list of machines that should be in service. */
 import { type SiteId, siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
+import { agentsAt } from "../../src/core/model/agents/lease.js";
+import { anyGroup } from "../../src/core/model/agents/leave.js";
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
 import { configSourceOf } from "../../src/core/model/config-change.js";
-import { agentsAt } from "../../src/core/model/lease.js";
-import { anyGroup } from "../../src/core/model/leave.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Conditions } from "../checks/conditions.js";
 import type { Scene } from "../demand.js";

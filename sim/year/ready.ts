@@ -4,7 +4,7 @@
  */
 import type { AdminResponse, GroupReport } from "../../src/core/model/admin.js";
 import { isSafeToRetry } from "../../src/core/model/code.js";
-import type { Readiness } from "../../src/core/model/readiness.js";
+import type { Readiness } from "../../src/core/model/status/readiness.js";
 import { READY_IS_TRUE } from "../checks/readiness.js";
 import { demand } from "../demand.js";
 import type { Dice } from "../dice.js";

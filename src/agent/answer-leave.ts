@@ -1,6 +1,6 @@
 /** Answers a witness that asks what leaving would do on this host. */
-import type { AgentReport } from "../core/model/agent.js";
-import { type HostLeavePlan, whyAgentStays } from "../core/model/leave.js";
+import type { AgentReport } from "../core/model/agents/agent.js";
+import { type HostLeavePlan, whyAgentStays } from "../core/model/agents/leave.js";
 import type { LeaveAnswer, LeaveQuery } from "../protocol/transport/wire/agent-stream.js";
 import type { Departures } from "./leave/departures.js";
 

@@ -1,5 +1,5 @@
 /** Looks at a database's writes and disks beside its readings, which must go on while these hang. */
-import { type DataFacts, type DiskProblem, mayBeWritable } from "../core/model/data.js";
+import { type DataFacts, type DiskProblem, mayBeWritable } from "../core/model/database/data.js";
 import { oneLine } from "../io/log/printable.js";
 import type { Database } from "../kinds/databases/contract.js";
 import { worstOf } from "../kinds/databases/disks.js";

@@ -8,7 +8,7 @@
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type HandoverState, isHandoverState } from "../core/agent/handover-state.js";
-import { count, list, orNull, shape, text } from "../core/model/shape.js";
+import { count, list, orNull, shape, text } from "../core/model/log/shape.js";
 import { storageError } from "../format/storage-error.js";
 import { HANDOVER_BYTES_MAX } from "../io/limits/host.js";
 import type { HostHandover } from "./host/contract.js";

@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
-import { MACHINE_IDS_MAX } from "../core/model/agent-faults.js";
+import { MACHINE_IDS_MAX } from "../core/model/agents/agent-faults.js";
 
 type Interfaces = ReturnType<typeof networkInterfaces>;
 

@@ -14,7 +14,7 @@ import { commandsOfAgent } from "../config/commands.js";
 import { Agent } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
 import type { HandoverState } from "../core/agent/handover-state.js";
-import type { AgentReport } from "../core/model/agent.js";
+import type { AgentReport } from "../core/model/agents/agent.js";
 import { lookup } from "../core/model/group.js";
 import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";

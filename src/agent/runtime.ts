@@ -7,11 +7,11 @@
 
 import type { Agent } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
-import type { DataJob } from "../core/agent/data-job.js";
+import type { DataJob } from "../core/agent/database/job.js";
 import type { HandoverState } from "../core/agent/handover-state.js";
 import { assert } from "../core/base/assert.js";
-import type { AgentReport } from "../core/model/agent.js";
-import type { FailsafeMessage } from "../core/model/failsafe.js";
+import type { AgentReport } from "../core/model/agents/agent.js";
+import type { FailsafeMessage } from "../core/model/agents/failsafe.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
 import { watchCpu } from "../runtime/scheduler.js";
 import type { HostedDatabase } from "./databases.js";

@@ -5,7 +5,7 @@
  *   frame     length:4 crc:4 bytes:length       CRC-32C of the bytes
  *   trailer   ffffffff:4 parts:4 sha256:32      of everything before the trailer
  *
- * The header is JSON, and the parts are those of core/model/snapshot.ts. The header names their format, so that an
+ * The header is JSON, and the parts are those of core/model/log/snapshot.ts. The header names their format, so that an
  * older release can report that it cannot read them. The file is written under a temporary name and renamed once it is
  * fully on disk, so the final name never refers to a partial backup.
  */
@@ -14,8 +14,8 @@ import { existsSync } from "node:fs";
 import { type FileHandle, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { crc32c } from "../core/base/crc32c.js";
-import { amount, count, shape, text } from "../core/model/shape.js";
-import { decodeState, NEWEST_FORMAT } from "../core/model/snapshot.js";
+import { amount, count, shape, text } from "../core/model/log/shape.js";
+import { decodeState, NEWEST_FORMAT } from "../core/model/log/snapshot.js";
 import type { State } from "../core/model/state.js";
 import { AdminError } from "./error.js";
 

@@ -8,9 +8,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Epoch } from "../core/base/ids.js";
-import { lossClause } from "../core/model/data-text.js";
-import { describeOutage } from "../core/model/move-outage.js";
+import { lossClause } from "../core/model/database/text.js";
 import type { AuditKind, Plan } from "../core/model/state.js";
+import { describeOutage } from "../core/model/status/move-outage.js";
 import { Deadline } from "../io/net/deadline.js";
 import type { AcceptedResponse } from "../protocol/admin/wire.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";

@@ -6,6 +6,7 @@
  */
 
 import type { SiteId, WitnessId } from "../core/base/ids.js";
+import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/agents/lease.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -15,7 +16,6 @@ import {
   type SingleProbe,
   type TargetConfig,
 } from "../core/model/config.js";
-import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/lease.js";
 import { isZoneRoute } from "../core/model/route.js";
 import { cacheSeconds, failoverBound, routeTtlSeconds } from "../core/witness/status/failover-bound.js";
 import { BODY_MAX } from "../io/limits/probes.js";

@@ -9,7 +9,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import { z } from "zod";
 import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
 import type { TlsConfig } from "../core/model/access.js";
-import { isObject } from "../core/model/shape.js";
+import { isObject } from "../core/model/log/shape.js";
 import type { PeerAddress } from "../core/witness/contract.js";
 import type { BalancerConfig } from "../kinds/balancers/drivers.js";
 import { always, exactlyOne, named, oneOrMore, section } from "../schema/combine.js";

@@ -6,7 +6,6 @@
  */
 import { isIPv4, isIPv6 } from "node:net";
 import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
-import type { ClientCheck } from "../core/model/clients.js";
 import type {
   AnnounceConfig,
   DnsRecordSet,
@@ -19,7 +18,8 @@ import type {
   Timings,
   WitnessConfig,
 } from "../core/model/config.js";
-import type { DataConfig } from "../core/model/data.js";
+import type { DataConfig } from "../core/model/database/data.js";
+import type { ClientCheck } from "../core/model/status/clients.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "../core/model/step.js";
 import { normalHostName } from "../io/net/host-port.js";
 import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
@@ -57,7 +57,7 @@ export function buildTimings(section: TimingsSection): Timings {
     electionMaxMs: section.electionMax ?? base.electionMaxMs,
     viewIntervalMs: section.viewInterval ?? base.viewIntervalMs,
     viewTimeoutMs: section.viewTimeout ?? base.viewTimeoutMs,
-    // Omitted if not set: core/model/lease.ts has the defaults.
+    // Omitted if not set: core/model/agents/lease.ts has the defaults.
     ...(section.lease === undefined ? {} : { leaseMs: section.lease }),
     ...(section.renewEvery === undefined ? {} : { renewEveryMs: section.renewEvery }),
     ...(section.maxClockDrift === undefined ? {} : { maxClockDrift: section.maxClockDrift }),

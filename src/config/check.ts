@@ -6,6 +6,7 @@
  */
 
 import type { SiteId } from "../core/base/ids.js";
+import { agentHookMs, agentsAt, holderTimerMs, leaseTerms } from "../core/model/agents/lease.js";
 import {
   type ClusterConfig,
   type DnsRecordSet,
@@ -15,7 +16,6 @@ import {
   type Timings,
   WITNESSES_MAX,
 } from "../core/model/config.js";
-import { agentHookMs, agentsAt, holderTimerMs, leaseTerms } from "../core/model/lease.js";
 import type { RouteConfig } from "../core/model/route.js";
 import { FRAME_BYTES_MAX, OBSERVATIONS_MAX } from "../io/limits/peers.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";

@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import type { z } from "zod";
 import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../core/model/config.js";
-import { isObject } from "../core/model/shape.js";
+import { isObject } from "../core/model/log/shape.js";
 import type { Advice } from "../schema/advice-codes.js";
 import { PROFILES } from "../schema/defaults.js";
 import { parseSection, withPlacesOfKeys } from "../schema/finding.js";

@@ -1,8 +1,8 @@
 /** A group's `data`: how much a failover of its database may lose. */
 import { z } from "zod";
 import { type GroupConfig, isRequiredOfPrimary } from "../core/model/config.js";
-import type { DataConfig } from "../core/model/data.js";
-import { BYTE_UNITS } from "../core/model/data-text.js";
+import type { DataConfig } from "../core/model/database/data.js";
+import { BYTE_UNITS } from "../core/model/database/text.js";
 import type { Warn } from "../schema/advice-codes.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault, optional } from "../schema/describe.js";

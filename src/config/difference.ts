@@ -13,8 +13,8 @@ import {
   probeText,
   type TargetConfig,
 } from "../core/model/config.js";
-import { formatBytes } from "../core/model/data-text.js";
-import { isObject } from "../core/model/shape.js";
+import { formatBytes } from "../core/model/database/text.js";
+import { isObject } from "../core/model/log/shape.js";
 
 export interface Difference {
   /** Null: it concerns no single group. */

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { assert } from "../core/base/assert.js";
 import type { GroupConfig } from "../core/model/config.js";
 import { ALL_EVENTS, NOTIFY_EVENTS, RECEIVERS_MAX, type ReceiverConfig } from "../core/model/notify.js";
-import { matchesGlob } from "../core/model/status-filter.js";
+import { matchesGlob } from "../core/model/status/status-filter.js";
 import { keysOfKinds, writtenKind } from "../kinds/config.js";
 import { NOTIFIER_CONFIGS } from "../kinds/notifiers/configs.js";
 import { always, exactlyOne, named, oneOrMore } from "../schema/combine.js";

@@ -5,7 +5,7 @@
  * for a list of one, a URL for an HTTP probe, `none` for a fence. docs/reference is generated from the descriptions.
  */
 import { z } from "zod";
-import { LEASE_DEFAULTS } from "../core/model/lease.js";
+import { LEASE_DEFAULTS } from "../core/model/agents/lease.js";
 import { TLS_DIRECTORY } from "../io/tls/credentials.js";
 import { byName, named, oneOrMore, section } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";

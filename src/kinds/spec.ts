@@ -2,7 +2,7 @@
  * What all specs share. A spec describes how one kind is stored, and the facts about it that need no I/O. Specs are
  * compiled as part of the core, so they are pure.
  */
-import { type Fields, text, union } from "../core/model/shape.js";
+import { type Fields, text, union } from "../core/model/log/shape.js";
 
 export interface Spec<T> {
   /** The log version that added the kind. Mark later fields with `since`. */

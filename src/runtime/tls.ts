@@ -2,8 +2,8 @@
 
 import type { AgentConfig } from "../config/agent-file.js";
 import { type CertificateReport, NO_ACCESS, type TlsReport } from "../core/model/access.js";
+import { allAgents } from "../core/model/agents/lease.js";
 import type { ClusterConfig } from "../core/model/config.js";
-import { allAgents } from "../core/model/lease.js";
 import type { Log } from "../io/log/log.js";
 import { refusalOfIdentity, type TlsEndpoint } from "../io/tls/certificate-policy.js";
 import { TLS_DIRECTORY } from "../io/tls/credentials.js";

@@ -3,7 +3,7 @@
  * keys.
  */
 import { z } from "zod";
-import { isObject } from "../core/model/shape.js";
+import { isObject } from "../core/model/log/shape.js";
 import { normalHostName } from "../io/net/host-port.js";
 import { knownKeys } from "./finding.js";
 import { type JsonSchema, jsonSchemaOf, withForm } from "./json-form.js";

@@ -1,5 +1,5 @@
 /** Names an unfilled template as the cause of an error. It never makes a valid value invalid. */
-import { isObject } from "../core/model/shape.js";
+import { isObject } from "../core/model/log/shape.js";
 import { type Finding, type ProblemCode, UNFILLED_TEMPLATE } from "./problem.js";
 
 /** `$HOST`, `${HOST}`, `{{ host }}`, `<HOST>`, and the start of `{% if %}`, `$(command)` or a command in backticks. */

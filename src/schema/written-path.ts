@@ -5,7 +5,7 @@
  * mapping, a domain name with capitals or a final dot.
  */
 import { lookup } from "../core/model/group.js";
-import { isObject } from "../core/model/shape.js";
+import { isObject } from "../core/model/log/shape.js";
 import { normalHostName } from "../io/net/host-port.js";
 import type { Path } from "./problem.js";
 

@@ -6,19 +6,19 @@ import {
   mayHaveLost,
   REJOIN_WAITS,
   type SiteData,
-} from "../core/model/data.js";
+} from "../core/model/database/data.js";
 import {
   describeChoices,
   describeDiverged,
   describeLoss,
   formatBytes,
   formatTransactions,
-} from "../core/model/data-text.js";
-import { fitnessAt } from "../core/model/diagnose.js";
-import { isRejoinFailure, withoutQuoted } from "../core/model/legacy-text.js";
+} from "../core/model/database/text.js";
+import { isUnbuilt } from "../core/model/database/unbuilt-standby.js";
 import type { TargetVerdict } from "../core/model/observation.js";
-import type { Obstacle } from "../core/model/readiness.js";
-import { isUnbuilt } from "../core/model/unbuilt-standby.js";
+import { fitnessAt } from "../core/model/status/diagnose.js";
+import { isRejoinFailure, withoutQuoted } from "../core/model/status/legacy-text.js";
+import type { Obstacle } from "../core/model/status/readiness.js";
 import type { Paint } from "./terminal.js";
 import { listed, span } from "./words.js";
 

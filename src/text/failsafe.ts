@@ -1,6 +1,6 @@
 /** The state of the failsafe as text. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import type { FailsafeStatus } from "../core/model/failsafe-status.js";
+import type { FailsafeStatus } from "../core/model/agents/failsafe-status.js";
 import { isLed, notServedOf, unservedLines } from "./service.js";
 import type { Paint } from "./terminal.js";
 

@@ -3,11 +3,11 @@
  * output goes to a pager. warnings.ts has the longer wording, with remedies. Pure.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { type AlarmCode, type Condition, isAlarm, type PassedSite } from "../core/model/condition.js";
-import { REJOIN_WAITS } from "../core/model/data.js";
-import { diagnose, hasProblem } from "../core/model/diagnose.js";
-import { PRIMARY_SILENT } from "../core/model/failsafe.js";
-import { withoutStepMessage } from "../core/model/legacy-text.js";
+import { PRIMARY_SILENT } from "../core/model/agents/failsafe.js";
+import { REJOIN_WAITS } from "../core/model/database/data.js";
+import { type AlarmCode, type Condition, isAlarm, type PassedSite } from "../core/model/status/condition.js";
+import { diagnose, hasProblem } from "../core/model/status/diagnose.js";
+import { withoutStepMessage } from "../core/model/status/legacy-text.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatInUse } from "./failsafe.js";
 import { formatHold } from "./hold.js";

@@ -3,8 +3,8 @@
  * it are current. It cannot tell a lost majority from its own isolation, so asking the others comes first. Pure.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { withoutOdds } from "../core/model/legacy-text.js";
 import type { Member } from "../core/model/members.js";
+import { withoutOdds } from "../core/model/status/legacy-text.js";
 import { leaderlessLine } from "./failsafe.js";
 import { isElection, unservedOf } from "./service.js";
 import { type Cell, columns } from "./table.js";

@@ -5,7 +5,6 @@
  * unknown, so the cell says `stale` or `abstains`.
  */
 import type { GroupReport } from "../core/model/admin.js";
-import { causeOfFailure } from "../core/model/legacy-text.js";
 import {
   type Evidence,
   type SiteVerdict,
@@ -14,6 +13,7 @@ import {
 } from "../core/model/observation.js";
 import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
+import { causeOfFailure } from "../core/model/status/legacy-text.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
 import { span } from "./words.js";

@@ -1,10 +1,10 @@
 /** Describes a group in mode `observe`, in the same words wherever it is shown. Pure. */
 import type { AgentHeard, GroupReport, StatusReport } from "../core/model/admin.js";
-import { observedSite } from "../core/model/diagnose.js";
-import { agentTarget } from "../core/model/lease.js";
-import { withheldMove } from "../core/model/legacy-text.js";
+import { agentTarget } from "../core/model/agents/lease.js";
+import { isAwaitedCopy, isUnbuilt } from "../core/model/database/unbuilt-standby.js";
 import type { TargetVerdict } from "../core/model/observation.js";
-import { isAwaitedCopy, isUnbuilt } from "../core/model/unbuilt-standby.js";
+import { observedSite } from "../core/model/status/diagnose.js";
+import { withheldMove } from "../core/model/status/legacy-text.js";
 import { formatExpected } from "./readiness.js";
 import { isWithoutService } from "./service.js";
 

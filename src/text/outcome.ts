@@ -1,9 +1,9 @@
 /** The result of a recent move, with which headlines begin. Pure. */
 
 import type { GroupReport } from "../core/model/admin.js";
-import { isTakeover } from "../core/model/legacy-text.js";
-import { describeOutage, type MoveOutage } from "../core/model/move-outage.js";
 import type { Plan } from "../core/model/state.js";
+import { isTakeover } from "../core/model/status/legacy-text.js";
+import { describeOutage, type MoveOutage } from "../core/model/status/move-outage.js";
 import { briefLoss } from "./data.js";
 import { named } from "./words.js";
 

@@ -3,8 +3,8 @@
  * same state, so that a dead site fits on a screen. Pure; it accepts both brief and full group reports.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { primaryOf } from "../core/model/diagnose.js";
 import { isNotUp } from "../core/model/observation.js";
+import { primaryOf } from "../core/model/status/diagnose.js";
 import { groupFindings, isTroubled } from "./findings.js";
 import { unservedOf } from "./service.js";
 

@@ -5,7 +5,7 @@
  * hold. It is printed only once: text that already appears higher on the screen is omitted.
  */
 
-import { describeLoss } from "../core/model/data-text.js";
+import { describeLoss } from "../core/model/database/text.js";
 import type { Plan, StepRecord } from "../core/model/state.js";
 import { briefLoss } from "./data.js";
 import type { Paint } from "./terminal.js";

@@ -1,6 +1,6 @@
 /** A group's readiness as text. Pure. */
 
-import type { Obstacle, Outage, Readiness } from "../core/model/readiness.js";
+import type { Obstacle, Outage, Readiness } from "../core/model/status/readiness.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import type { Paint } from "./terminal.js";
 import { plural, span } from "./words.js";

@@ -2,8 +2,8 @@
  * Audit records and watch messages as lines: time, log position, group, epoch, kind and message, with details below.
  */
 
-import { reworded } from "../core/model/legacy-text.js";
 import type { AuditRecord } from "../core/model/state.js";
+import { reworded } from "../core/model/status/legacy-text.js";
 import type { WatchMessage } from "../protocol/admin/wire.js";
 import { columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";

@@ -1,6 +1,6 @@
 /** Whether a group's clients are served, in words that claim no more than the answering witness knows. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { withoutOdds } from "../core/model/legacy-text.js";
+import { withoutOdds } from "../core/model/status/legacy-text.js";
 import { named, span } from "./words.js";
 
 /** A cluster that has had no leader for less than this is assumed to be electing one. Unit: ms. */

@@ -3,8 +3,10 @@
  * evidence and its remedy. Only repetitions and parts known to be healthy are left out. Pure.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { primaryOf } from "../core/model/diagnose.js";
-import { agentTarget } from "../core/model/lease.js";
+import { agentTarget } from "../core/model/agents/lease.js";
+import { isUnbuilt } from "../core/model/database/unbuilt-standby.js";
+import type { SiteVerdict, TargetVerdict } from "../core/model/observation.js";
+import { primaryOf } from "../core/model/status/diagnose.js";
 import {
   planWaits,
   reworded,
@@ -13,10 +15,8 @@ import {
   withoutHold,
   withoutHoldReason,
   withoutPrimaryDown,
-} from "../core/model/legacy-text.js";
-import type { SiteVerdict, TargetVerdict } from "../core/model/observation.js";
-import type { Obstacle } from "../core/model/readiness.js";
-import { isUnbuilt } from "../core/model/unbuilt-standby.js";
+} from "../core/model/status/legacy-text.js";
+import type { Obstacle } from "../core/model/status/readiness.js";
 import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines } from "./failsafe.js";
 import { isTroubled } from "./findings.js";

@@ -7,8 +7,8 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { reworded, withoutHoldReason } from "../core/model/legacy-text.js";
 import { isNotUp } from "../core/model/observation.js";
+import { reworded, withoutHoldReason } from "../core/model/status/legacy-text.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { dataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines } from "./failsafe.js";

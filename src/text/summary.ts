@@ -4,8 +4,8 @@
  */
 import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { primaryOf, successorOf } from "../core/model/diagnose.js";
-import { reworded } from "../core/model/legacy-text.js";
+import { primaryOf, successorOf } from "../core/model/status/diagnose.js";
+import { reworded } from "../core/model/status/legacy-text.js";
 import { PROFILES } from "../schema/defaults.js";
 import { alarmLines } from "./failsafe.js";
 import { describePassed, findingsOf, isTroubled } from "./findings.js";

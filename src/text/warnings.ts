@@ -3,9 +3,9 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { type Condition, type ConditionCode, findCondition } from "../core/model/condition.js";
-import { diagnose } from "../core/model/diagnose.js";
-import type { GapSeries } from "../core/model/gap.js";
+import type { GapSeries } from "../core/model/agents/gap.js";
+import { type Condition, type ConditionCode, findCondition } from "../core/model/status/condition.js";
+import { diagnose } from "../core/model/status/diagnose.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatHold } from "./hold.js";
 import { lastHeard } from "./leaderless.js";

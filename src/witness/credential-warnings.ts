@@ -2,10 +2,10 @@
 
 import { createHash } from "node:crypto";
 import type { TlsReport, Token } from "../core/model/access.js";
-import { certificateTarget } from "../core/model/legacy-text.js";
 import type { CredentialWarning } from "../core/model/notify.js";
-import { SERVICE_CERTIFICATE } from "../core/model/readiness.js";
 import type { State } from "../core/model/state.js";
+import { certificateTarget } from "../core/model/status/legacy-text.js";
+import { SERVICE_CERTIFICATE } from "../core/model/status/readiness.js";
 import type { Log } from "../io/log/log.js";
 import { DAY_MS, EXPIRY_DAYS } from "../io/tls/verify.js";
 import {

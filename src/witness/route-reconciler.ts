@@ -4,7 +4,7 @@
  */
 import { findGroup } from "../core/model/config.js";
 import { canForget } from "../core/model/route.js";
-import { NO_GROUPS } from "../core/model/status-filter.js";
+import { NO_GROUPS } from "../core/model/status/status-filter.js";
 import type { Closer } from "../runtime/stop.js";
 import { subjectOf } from "./preflight/preflight.js";
 import type { Runtime } from "./runtime.js";

@@ -20,12 +20,12 @@ import {
   refuse,
   type StatusFilter,
 } from "../core/model/admin.js";
-import type { AgentReply } from "../core/model/agent.js";
+import type { AgentReply } from "../core/model/agents/agent.js";
 import type { AlarmResult, DeliveryResult } from "../core/model/notify.js";
 import type { Discovery, ProbeResult } from "../core/model/observation.js";
-import type { Fault } from "../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../core/model/state.js";
-import { NO_GROUPS } from "../core/model/status-filter.js";
+import type { Fault } from "../core/model/status/readiness.js";
+import { NO_GROUPS } from "../core/model/status/status-filter.js";
 import type { Effect, Input, PublishedEvent } from "../core/witness/contract.js";
 import type { Witness } from "../core/witness/witness.js";
 import { everyBeat } from "../io/aligned-timers.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { WriteWatch } from "../../src/agent/database-writes.js";
-import type { DataFacts } from "../../src/core/model/data.js";
+import type { DataFacts } from "../../src/core/model/database/data.js";
 
 const PRIMARY: DataFacts = { role: "primary", timeline: "1", position: 1 };
 

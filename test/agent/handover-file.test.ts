@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { loadHandover, type SavedHandover, saveHandover } from "../../src/agent/handover-file.js";
 import { logIndex } from "../../src/core/base/ids.js";
-import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
+import { LEASE_DEFAULTS } from "../../src/core/model/agents/lease.js";
 import { scratchDirectory } from "../support/directories.js";
 
 const SAVED: SavedHandover = {

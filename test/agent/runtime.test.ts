@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { AgentRuntime, type AgentWorld } from "../../src/agent/runtime.js";
 import { Agent } from "../../src/core/agent/agent.js";
 import { epoch, logIndex, siteId } from "../../src/core/base/ids.js";
-import type { AgentReport } from "../../src/core/model/agent.js";
+import type { AgentReport } from "../../src/core/model/agents/agent.js";
 import { done as succeeded } from "../../src/io/outcome.js";
 import { until } from "../support/until.js";
 

@@ -1,7 +1,7 @@
 /** What commands say agrees with what the cluster would do, and with what the user typed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { reworded } from "../../src/core/model/legacy-text.js";
+import { reworded } from "../../src/core/model/status/legacy-text.js";
 import { cluster } from "./simulated-cluster.js";
 
 for (const site of ["a", "b"])

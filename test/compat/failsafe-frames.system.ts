@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
-import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
+import type { AgentReply, AgentReport } from "../../src/core/model/agents/agent.js";
 import * as stream from "../../src/protocol/transport/wire/agent-stream.js";
 import * as peer from "../../src/protocol/transport/wire/frame.js";
 import { agentReply, agentReport, panelMessage } from "../protocol/transport/agent-words.js";

@@ -5,7 +5,7 @@ import { commandsOfCluster } from "../../src/config/commands.js";
 import { parseConfig } from "../../src/config/config.js";
 import { differencesOf } from "../../src/config/difference.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { usesIn } from "../../src/io/allow/uses.js";
 
 function parse(client?: string) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfig } from "../../src/config/config.js";
 import { checkSecretFiles } from "../../src/config/secret-check.js";
-import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { NOTIFY_EVENTS, wantsAlarm } from "../../src/core/model/notify.js";
 
 const REST = `

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differencesOf } from "../../src/config/difference.js";
-import { configError } from "../../src/core/model/config-shape.js";
-import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { configError } from "../../src/core/model/log/config-shape.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
 import { atNewAddress } from "../../src/witness/steps/address-probe.js";
 import { accept, changed, GOOD, refuse, targetOf, withCheck } from "./fixture.js";

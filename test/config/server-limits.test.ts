@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupConfig } from "../../src/core/model/config.js";
-import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { serverLimitsOf } from "../../src/core/model/route.js";
 import { accept, changed, GOOD, refuse } from "./fixture.js";
 

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
-import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
 import { accept, changed, GOOD, refuse } from "./fixture.js";
 

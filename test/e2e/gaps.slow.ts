@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isGap } from "../../sim/checks/gaps.js";
 import type { DrillResult } from "../../src/cli/render/drill.js";
 import type { Move } from "../../src/core/model/move.js";
-import { describeOutage } from "../../src/core/model/move-outage.js";
+import { describeOutage } from "../../src/core/model/status/move-outage.js";
 import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { command } from "./harness/command.js";

@@ -9,7 +9,7 @@ import { createServer, type Server } from "node:http";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { siteId } from "../../src/core/base/ids.js";
-import type { Readiness } from "../../src/core/model/readiness.js";
+import type { Readiness } from "../../src/core/model/status/readiness.js";
 import { temporaryDirectory } from "../support/directories.js";
 import { skipHaproxy, startHaproxy } from "../support/haproxy.js";
 import { skipNameServer } from "../support/name-servers.js";

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PRIMARY_SILENT } from "../../src/core/model/failsafe.js";
+import { PRIMARY_SILENT } from "../../src/core/model/agents/failsafe.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
 import { PLACE, type Written, withDeployment } from "./harness/tickets/deployment.js";

@@ -15,7 +15,7 @@ import { NftShell } from "../../src/agent/host/nft-shell.js";
 import { hostMs } from "../../src/agent/host/route.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "../../src/cli/check/clock-rate.js";
 import { isHandoverState } from "../../src/core/agent/handover-state.js";
-import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
+import { LEASE_DEFAULTS } from "../../src/core/model/agents/lease.js";
 import {
   BIRD_ANSWER_MAX,
   HANDOVER_BYTES_MAX,

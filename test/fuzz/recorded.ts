@@ -13,7 +13,7 @@ import type { Plan } from "../../sim/fault-plan.js";
 import { drawPlan } from "../../sim/random-plan.js";
 import { runSimulation } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";
-import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
+import type { AgentReply, AgentReport } from "../../src/core/model/agents/agent.js";
 import { EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import type { PeerMessage } from "../../src/core/witness/contract.js";
 

@@ -126,6 +126,18 @@ const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
     /never another part/,
   ],
   [
+    "the agent's database importing health",
+    "src/core/agent/database/x.ts",
+    'import { fitnessOf } from "../../health/database/fitness.js";\nexport const x = fitnessOf;\n',
+    /never another part/,
+  ],
+  [
+    "a folder of the model importing the agent",
+    "src/core/model/agents/x.ts",
+    'import { Agent } from "../../agent/agent.js";\nexport const x = Agent;\n',
+    /model sees base/,
+  ],
+  [
     "raft importing the model",
     "src/core/raft/x.ts",
     'import { apply } from "../state-machine/apply.js";\nexport const x = apply;\n',
@@ -228,11 +240,15 @@ test("no function of the core is asynchronous, named or not", () => {
   }
 });
 
-test("no folder of core/witness has more than 20 files of its own", () => {
-  const entries = readdirSync(join(ROOT, "src/core/witness"), { recursive: true, withFileTypes: true });
-  const parents = entries.filter((entry) => entry.isFile()).map((file) => file.parentPath);
-  for (const folder of new Set(parents)) {
-    const count = parents.filter((parent) => parent === folder).length;
-    assert.ok(count <= 20, `${folder} has ${count} files: merge some, or divide the folder`);
-  }
-});
+for (const [part, most] of [
+  ["core/witness", 20],
+  ["core/model", 25],
+] as const)
+  test(`no folder of ${part} has more than ${most} files of its own`, () => {
+    const entries = readdirSync(join(ROOT, "src", part), { recursive: true, withFileTypes: true });
+    const parents = entries.filter((entry) => entry.isFile()).map((file) => file.parentPath);
+    for (const folder of new Set(parents)) {
+      const count = parents.filter((parent) => parent === folder).length;
+      assert.ok(count <= most, `${folder} has ${count} files: merge some, or divide the folder`);
+    }
+  });

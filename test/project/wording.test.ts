@@ -1,6 +1,6 @@
 /**
- * No behaviour may depend on the wording of our own messages, except in core/model/legacy-text.ts: rewording a message
- * would change it, and the compiler would not notice. Put the fact in a field beside the sentence instead.
+ * No behaviour may depend on the wording of our own messages, except in core/model/status/legacy-text.ts: rewording a
+ * message would change it, and the compiler would not notice. Put the fact in a field beside the sentence instead.
  *
  * A pattern for another program's text, or for a file format, needs a line in foreign-patterns.txt.
  */
@@ -41,7 +41,7 @@ function searchesIn(source: string): string[] {
 
 test("only legacy-text.ts searches our own sentences", () => {
   const found = readdirSync(SRC, { recursive: true, encoding: "utf8" })
-    .filter((path) => /\.tsx?$/.test(path) && path !== "core/model/legacy-text.ts")
+    .filter((path) => /\.tsx?$/.test(path) && path !== "core/model/status/legacy-text.ts")
     .flatMap((path) => searchesIn(readFileSync(join(SRC, path), "utf8")).map((one) => `${path} ${one}`));
   const allowed =
     readFileSync(join(SRC, "../test/project/foreign-patterns.txt"), "utf8").match(/^[^#\n].*/gm) ?? [];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterShape } from "../../sim/document.js";
-import { leaseTerms } from "../../src/core/model/lease.js";
+import { leaseTerms } from "../../src/core/model/agents/lease.js";
 import { LEASE_MS, Scene } from "./failsafe-fixture.js";
 
 const GROUPS = 60;

@@ -1,7 +1,7 @@
 /** A primary database that is restarted under a hold. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clientKey } from "../../src/core/model/clients.js";
+import { clientKey } from "../../src/core/model/status/clients.js";
 import { DataScene } from "./data-fixture.js";
 import { scenario } from "./failsafe-fixture.js";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { backUp } from "../../sim/faults/data.js";
 import { WRITERS_MAX } from "../../sim/hosts/database.js";
-import { DISCARD_MAX } from "../../src/core/model/data.js";
+import { DISCARD_MAX } from "../../src/core/model/database/data.js";
 import { DataScene, LOSS } from "./data-fixture.js";
 import { scenario, withGroups } from "./failsafe-fixture.js";
 

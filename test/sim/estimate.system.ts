@@ -9,7 +9,7 @@ import { Violation } from "../../sim/violation.js";
 import { World } from "../../sim/world.js";
 import { parseConfig } from "../../src/config/config.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import type { Outage } from "../../src/core/model/readiness.js";
+import type { Outage } from "../../src/core/model/status/readiness.js";
 import { guidedSettings, isClose, SETUPS, type SetupName } from "../support/guided-settings.js";
 import { median } from "../support/median.js";
 import { seeds } from "./seeds.js";

@@ -7,8 +7,8 @@ import type { Packet } from "../../sim/hosts/hosts.js";
 import { Agent } from "../../src/core/agent/agent.js";
 import type { AgentInput } from "../../src/core/agent/contract.js";
 import { siteId } from "../../src/core/base/ids.js";
+import { PRIMARY_SILENT } from "../../src/core/model/agents/failsafe.js";
 import { targetKey } from "../../src/core/model/config.js";
-import { PRIMARY_SILENT } from "../../src/core/model/failsafe.js";
 import {
   LEASE_MS,
   Scene,

@@ -17,11 +17,11 @@ import { restoreOnto } from "../../sim/world/restore.js";
 import { leads, type Process, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
+import { failsafeOf } from "../../src/core/model/agents/failsafe.js";
+import { leaseTerms } from "../../src/core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
 import { configSourceOf } from "../../src/core/model/config-change.js";
-import { failsafeOf } from "../../src/core/model/failsafe.js";
 import { currentStep, runningPlan } from "../../src/core/model/group.js";
-import { leaseTerms } from "../../src/core/model/lease.js";
 import { EMPTY_STATE, type GroupState, type State } from "../../src/core/model/state.js";
 import { seeds } from "./seeds.js";
 

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import type { ClusterShape } from "../../sim/document.js";
 import { Violation } from "../../sim/violation.js";
-import { hasUnknownFailsafe } from "../../src/core/model/failsafe.js";
+import { hasUnknownFailsafe } from "../../src/core/model/agents/failsafe.js";
 import type { State } from "../../src/core/model/state.js";
 import {
   type Edit,

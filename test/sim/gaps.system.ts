@@ -7,8 +7,8 @@ import { ANYWHERE } from "../../sim/world/network.js";
 import { leads } from "../../sim/world.js";
 import { outageSince } from "../../src/cli/follow/client-outage.js";
 import { siteId } from "../../src/core/base/ids.js";
-import { RECENT_GAP_MS } from "../../src/core/model/gap.js";
-import { DRILL_REASON } from "../../src/core/model/legacy-text.js";
+import { RECENT_GAP_MS } from "../../src/core/model/agents/gap.js";
+import { DRILL_REASON } from "../../src/core/model/status/legacy-text.js";
 import { reportOf } from "../../src/core/witness/status/report.js";
 import { cluster } from "../cli/simulated-cluster.js";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leads, type World } from "../../sim/world.js";
 import type { AdminResponse } from "../../src/core/model/admin.js";
-import { HOLD_TIMES_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { HOLD_TIMES_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { methodFor } from "../../src/protocol/admin/methods.js";
 import { ask, begun } from "./log-version-fixture.js";
 

@@ -9,7 +9,7 @@ import { afterRenaming, FIRST_WORD_MS } from "../../src/core/agent/bypass.js";
 import type { Memory } from "../../src/core/agent/contract.js";
 import { epoch, siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest } from "../../src/core/model/admin.js";
-import { awaitedAgents } from "../../src/core/model/leave.js";
+import { awaitedAgents } from "../../src/core/model/agents/leave.js";
 import type { State } from "../../src/core/model/state.js";
 import { newConfigRefusal } from "../../src/core/state-machine/apply-config.js";
 import { type Edit, LEASE_MS, Scene, scenario } from "./failsafe-fixture.js";

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { watchStates } from "../../sim/checks/states.js";
 import { type Process, World } from "../../sim/world.js";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
-import { LOG_ADDITIONS, type Release, releaseWith, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import {
+  LOG_ADDITIONS,
+  type Release,
+  releaseWith,
+  THIS_RELEASE,
+} from "../../src/core/model/log/log-version.js";
 import { twoSites } from "./two-sites.js";
 
 export const FIRST: Release = { ...THIS_RELEASE, logVersion: 0 };

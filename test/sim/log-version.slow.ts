@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Process } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import { type Release, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { type Release, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { ask, begun, COMING, FIRST, install } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Process, World } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
-import { LOG_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { LOG_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { ask, begun, COMING, FIRST, install } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 

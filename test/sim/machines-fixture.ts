@@ -1,7 +1,7 @@
 /** Waits for what the status says about a scene's readiness. */
 import assert from "node:assert/strict";
 import { Violation } from "../../sim/violation.js";
-import type { Readiness } from "../../src/core/model/readiness.js";
+import type { Readiness } from "../../src/core/model/status/readiness.js";
 import { LEASE_MS, type Scene } from "./failsafe-fixture.js";
 
 function readiness(scene: Scene): Readiness {

@@ -6,9 +6,9 @@ import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document
 import { leads } from "../../sim/world.js";
 import type { DrainResult } from "../../src/cli/render/drain-site.js";
 import type { DrillResult } from "../../src/cli/render/drill.js";
-import { OUTAGE_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { OUTAGE_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { movesOf } from "../../src/core/model/move.js";
-import { describeOutage } from "../../src/core/model/move-outage.js";
+import { describeOutage } from "../../src/core/model/status/move-outage.js";
 import { cluster } from "../cli/simulated-cluster.js";
 
 const TTL_MS = 30_000;

@@ -6,7 +6,7 @@ import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault, ReleaseMove } from "../../sim/faults/faults.js";
 import { isFirstRelease } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";
-import { LOG_VERSION } from "../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
 import { playDrawn } from "./mixed-releases.js";
 
 /** How many witnesses run the first release at the end, and which version each log has. */

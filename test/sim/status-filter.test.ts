@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { World } from "../../sim/world.js";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
-import { ensureFiltered } from "../../src/core/model/status-filter.js";
+import { ensureFiltered } from "../../src/core/model/status/status-filter.js";
 import { twoSites } from "./two-sites.js";
 
 test("a witness filters its status as the command would, also when a majority confirms it, and reports moves", () => {

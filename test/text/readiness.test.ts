@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import pico from "picocolors";
 import { siteId, witnessId } from "../../src/core/base/ids.js";
-import type { Readiness } from "../../src/core/model/readiness.js";
+import type { Readiness } from "../../src/core/model/status/readiness.js";
 import { renderOutage, renderReadiness } from "../../src/text/readiness.js";
 
 const OUTAGE = { serviceMs: 3700, siteMs: 6200, switchMs: 420, measuredMoves: 2, cacheMs: 30_000 };

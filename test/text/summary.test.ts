@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { epoch, witnessId } from "../../src/core/base/ids.js";
 import type { GroupReport, StatusReport } from "../../src/core/model/admin.js";
-import type { Obstacle } from "../../src/core/model/readiness.js";
+import type { Obstacle } from "../../src/core/model/status/readiness.js";
 import { checkStatus, renderSummary } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { GROUP, LYON, NOW_MS, PARIS, PLAN, STATUS, WITNESSES } from "../witness/admin/samples.js";

@@ -8,7 +8,7 @@ import type * as leftFiles from "../../src/agent/leave/record.js";
 import type * as memberFiles from "../../src/agent/members-file.js";
 import type { readBackup } from "../../src/client/backup-file.js";
 import { witnessId } from "../../src/core/base/ids.js";
-import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import type * as replicas from "../../src/core/witness/replica/replica.js";
 import type * as pinFiles from "../../src/io/tls/pins.js";
 import type * as storages from "../../src/witness/storage/storage.js";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { LOG_VERSION } from "../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
 import { act } from "../e2e/harness/act.js";
 import { MACHINES, VIP } from "../e2e/harness/lab/addresses.js";
 import { packagedDeb, releasedDeb } from "../e2e/harness/lab/debs.js";

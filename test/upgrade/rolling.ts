@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import type { MembersReport } from "../../src/core/model/admin.js";
-import { LOG_VERSION } from "../../src/core/model/log-version.js";
-import { decodeState } from "../../src/core/model/snapshot.js";
+import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
+import { decodeState } from "../../src/core/model/log/snapshot.js";
 import type { State } from "../../src/core/model/state.js";
 import { queryDns } from "../../src/io/dns-client/query.js";
 import type { Cluster } from "../e2e/harness/cluster.js";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { LOG_VERSION } from "../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
 import { type Cluster, type ClusterOptions, withCluster } from "../e2e/harness/cluster.js";
 import { command } from "../e2e/harness/command.js";
 import { config, edited } from "../e2e/harness/config-file.js";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
-import type { Command } from "../../src/core/model/command.js";
+import type { Command } from "../../src/core/model/log/command.js";
 import { type AuditRecord, EMPTY_STATE, type StepKey } from "../../src/core/model/state.js";
 import { apply } from "../../src/core/state-machine/apply.js";
 import { createLog } from "../../src/io/log/log.js";

@@ -10,7 +10,7 @@ import { access, statfs } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { dirname } from "node:path";
 import type { RouteAnnouncement, VirtualAddress } from "../../config/host-config.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { startFault } from "../../io/exec/start-fault.js";
 import { exists } from "../../io/files.js";
 import { tryReplaceFile, unwritableText } from "../../io/try-replace.js";

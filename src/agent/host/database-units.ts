@@ -2,7 +2,7 @@
 import { constants } from "node:fs";
 import { access } from "node:fs/promises";
 import type { GroupResources } from "../../config/host-config.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { hasSystemd, showUnits } from "./systemctl.js";
 
 export const AGENT_UNIT = "pointsman-agent.service";

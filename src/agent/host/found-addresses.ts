@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupResources } from "../../config/host-config.js";
 import { lookup } from "../../core/model/group.js";
-import { SERVICES_FOUND } from "../../core/model/legacy-text.js";
+import { SERVICES_FOUND } from "../../core/model/status/legacy-text.js";
 import { Addresses } from "./addresses.js";
 import type { LinuxHost } from "./host.js";
 

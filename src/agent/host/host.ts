@@ -4,8 +4,8 @@
 
 import { type HostConfig, ownAddresses } from "../../config/host-config.js";
 import type { HookOrder } from "../../core/agent/contract.js";
-import type { HostFault } from "../../core/model/readiness.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { removeLeftovers } from "./addresses.js";
 import { BirdRoute } from "./bird.js";
 import type { Host, HostHandover, HostStart, OnProblem } from "./contract.js";

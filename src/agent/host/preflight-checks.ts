@@ -12,8 +12,8 @@ import {
   type RouteAnnouncement,
   type VirtualAddress,
 } from "../../config/host-config.js";
-import type { AgentGroupReply } from "../../core/model/agent.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { AgentGroupReply } from "../../core/model/agents/agent.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { placesOf } from "../../io/exec/search-path.js";
 import {
   type AddressFault,

@@ -7,8 +7,8 @@
  */
 
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
-import type { AgentGroupReply, AgentReply } from "../../core/model/agent.js";
-import { type HostFault, isCaution } from "../../core/model/readiness.js";
+import type { AgentGroupReply, AgentReply } from "../../core/model/agents/agent.js";
+import { type HostFault, isCaution } from "../../core/model/status/readiness.js";
 import { describeFailure } from "../../kinds/hook.js";
 import { describeWatch, type Found } from "./find-process.js";
 import { type Rehearsal, runWithFacts } from "./hooks.js";

@@ -1,6 +1,6 @@
 /** How each unit is tied to the lease, and what would keep systemd from stopping it in time. */
 import type { ServiceConfig } from "../../config/host-config.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { namesIn, restartsItself, showUnits, spanMs, type Unit } from "./systemctl.js";
 
 export interface Binding {

@@ -1,6 +1,6 @@
 /** Starts and stops one group's units for the agent's core, and verifies the result from their state. */
 import type { HostConfig, ServiceConfig } from "../../config/host-config.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { oneLine } from "../../io/log/printable.js";
 import { HostError } from "./host-error.js";
 import { type Binding, bindingFaults, readBindings } from "./service-bindings.js";

@@ -1,6 +1,6 @@
 /** What `pointsman leave` asks of one host, and what the host answers. */
 import type { AgentConfig } from "../../config/agent-file.js";
-import type { DataFacts } from "../../core/model/data.js";
+import type { DataFacts } from "../../core/model/database/data.js";
 
 /** `observed`: Pointsman has never taken the group over, so nothing is started, stopped or promoted. */
 export type LeaveRole = "primary" | "standby" | "observed";

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { mayStartBypassed } from "../../core/agent/bypass.js";
 import type { Memory } from "../../core/agent/contract.js";
-import type { AgentReport } from "../../core/model/agent.js";
+import type { AgentReport } from "../../core/model/agents/agent.js";
 import { lookup } from "../../core/model/group.js";
 import { withDeadline } from "../../io/deadline.js";
 import type { Log } from "../../io/log/log.js";

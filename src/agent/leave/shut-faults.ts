@@ -4,7 +4,7 @@
  */
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { GroupResources } from "../../config/host-config.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import type { HostCode } from "../host/host-error.js";
 import { listeningSockets } from "./listeners.js";
 import { type LoadedPorts, notTakenBy, portsText, withoutPorts } from "./shut-ports.js";

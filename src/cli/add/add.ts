@@ -6,8 +6,8 @@
  */
 import type { AdminClient } from "../../client/admin-client.js";
 import type { StatusReport } from "../../core/model/admin.js";
+import { agentsAt } from "../../core/model/agents/lease.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
-import { agentsAt } from "../../core/model/lease.js";
 import { formatDuration } from "../../schema/values.js";
 import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";

@@ -2,8 +2,8 @@
 import { isIPv6 } from "node:net";
 import { siteId } from "../../core/base/ids.js";
 import { ipv6Hex } from "../../core/base/ipv6.js";
+import { agentsAt } from "../../core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
-import { agentsAt } from "../../core/model/lease.js";
 import type { HostPort } from "../../io/net/host-port.js";
 import { hostOf } from "../join/addresses.js";
 import { checkedAt, endpointsOf, guardedOf } from "../join/guarded.js";

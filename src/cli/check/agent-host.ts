@@ -35,7 +35,7 @@ import { shutPortFaults } from "../../agent/leave/shut-faults.js";
 import { loadedShutPorts } from "../../agent/leave/shut-ports.js";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { type GroupResources, ownAddresses, type VirtualAddress } from "../../config/host-config.js";
-import { LEASE_DEFAULTS } from "../../core/model/lease.js";
+import { LEASE_DEFAULTS } from "../../core/model/agents/lease.js";
 import { messageOf } from "../../runtime/failure.js";
 import { pathExists } from "../path-exists.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "./clock-rate.js";

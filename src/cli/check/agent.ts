@@ -19,7 +19,7 @@ import { withoutLeft } from "../../agent/leave/record.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
-import { shortStopFault } from "../../core/model/lease.js";
+import { shortStopFault } from "../../core/model/agents/lease.js";
 import type { StructuredLog } from "../../io/log/levels.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
 import type { HostPort } from "../../io/net/host-port.js";

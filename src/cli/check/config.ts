@@ -9,7 +9,7 @@ import { readConfigText } from "../../config/read-file.js";
 import { checkSecretFiles, type SecretFinding } from "../../config/secret-check.js";
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import type { DataConfig } from "../../core/model/data.js";
+import type { DataConfig } from "../../core/model/database/data.js";
 import { type FailoverBound, failoverBound } from "../../core/witness/status/failover-bound.js";
 import { serverQueues } from "../../core/witness/status/server-queues.js";
 import { adviseNameServers } from "../../kinds/routes/rfc2136/advise-servers.js";

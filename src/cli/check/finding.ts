@@ -1,5 +1,5 @@
 /** One thing that was checked on a host. */
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { messageOf } from "../../runtime/failure.js";
 
 export interface HostFinding {

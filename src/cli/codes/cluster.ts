@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import { ADMIN_CLIENT_CODES } from "../../client/connection.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
-import { READINESS_CODES } from "../../core/model/readiness.js";
+import { READINESS_CODES } from "../../core/model/status/readiness.js";
 import { POLICY_CODES } from "../../core/policy/policy.js";
 import { GRPC_STATUS } from "../../protocol/admin/grpc-status.js";
 import { type CodeTable, MEANING, REMEDY, rowsOf } from "../../text/codes/table.js";

@@ -7,8 +7,8 @@
  */
 import { once } from "node:events";
 import type { Command } from "commander";
-import { afterMove, readFailover, reworded } from "../../core/model/legacy-text.js";
 import type { AuditRecord } from "../../core/model/state.js";
+import { afterMove, readFailover, reworded } from "../../core/model/status/legacy-text.js";
 import { messageOf } from "../../runtime/failure.js";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";

@@ -3,11 +3,16 @@
  * `--details` and `--json` have every audit record. With `--moves`, the group's last moves, which are kept for longer.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { describeLoss } from "../../core/model/data-text.js";
-import { isStepDone, namesRequester, readObservation, reworded } from "../../core/model/legacy-text.js";
+import { describeLoss } from "../../core/model/database/text.js";
 import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
-import { describeOutage } from "../../core/model/move-outage.js";
 import type { AuditRecord } from "../../core/model/state.js";
+import {
+  isStepDone,
+  namesRequester,
+  readObservation,
+  reworded,
+} from "../../core/model/status/legacy-text.js";
+import { describeOutage } from "../../core/model/status/move-outage.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
 import { HISTORY_LIMIT_MAX, type HistoryQuery, type Place } from "../../protocol/admin/requests.js";
 import type { HistoryPage } from "../../protocol/admin/wire.js";

@@ -1,7 +1,7 @@
 /** `pointsman join`: makes this machine the witness or agent that an invitation names. */
 import { isIPv6 } from "node:net";
 import { type Command, Option } from "commander";
-import { asSeenByJoiner } from "../../core/model/legacy-text.js";
+import { asSeenByJoiner } from "../../core/model/status/legacy-text.js";
 import { readHostPort } from "../../io/net/host-port.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { usageError } from "../exit-codes.js";

@@ -12,7 +12,7 @@ import {
   type StatusReport,
   unknownGroupText,
 } from "../../core/model/admin.js";
-import { ensureFiltered, matchesGlob } from "../../core/model/status-filter.js";
+import { ensureFiltered, matchesGlob } from "../../core/model/status/status-filter.js";
 import type { Deadline } from "../../io/net/deadline.js";
 import { isGlob, isRefusal } from "../../protocol/admin/requests.js";
 import { renderOutdated } from "../../text/leaderless.js";

@@ -4,7 +4,7 @@
 import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { StatusReport, WriteRequest } from "../../core/model/admin.js";
-import { withoutStrayRemedy } from "../../core/model/legacy-text.js";
+import { withoutStrayRemedy } from "../../core/model/status/legacy-text.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";

@@ -2,6 +2,7 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
+import { shellWord } from "../../io/exec/shell-word.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import { isMachine } from "../../io/tls/verify.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -9,7 +10,7 @@ import { CA_STAGES, type CaStage, renderIssued, renderTlsCheck } from "../../tex
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
-import { copyLines, keepSafe, shellWord } from "../setup/copy-lines.js";
+import { copyLines, keepSafe } from "../setup/copy-lines.js";
 import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
 import { dirOption, withFolderLogin } from "../setup/tls-dir.js";
 import type { Issued, Subject } from "../setup/tls-folder.js";

@@ -9,9 +9,9 @@ import { type Difference, differencesOf, isSame } from "../../config/difference.
 import { withVersionLine } from "../../config/stored-text.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { configError } from "../../core/model/config-shape.js";
-import { decodeState } from "../../core/model/snapshot.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { configError } from "../../core/model/log/config-shape.js";
+import { decodeState } from "../../core/model/log/snapshot.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import { oneLine } from "../../io/log/printable.js";
 import type { ConfigReport, ServiceEffect } from "../../protocol/admin/wire-config.js";
 import { formatProblem } from "../../schema/problem.js";

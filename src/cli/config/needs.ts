@@ -1,12 +1,12 @@
 /** What each witness needs before it can use the secrets of a configuration that its trial has refused. Pure. */
 import { parseConfig } from "../../config/config.js";
 import { SERVICE_USER } from "../../config/service-user.js";
-import { isAboutSecret, namedLocalFile } from "../../core/model/legacy-text.js";
+import { isAboutSecret, namedLocalFile } from "../../core/model/status/legacy-text.js";
 import { type SecretUse, usesIn } from "../../io/allow/uses.js";
+import { shellWord } from "../../io/exec/shell-word.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
-import { shellWord } from "../setup/copy-lines.js";
 import { LOCAL_FILE } from "../setup/options.js";
 
 /** Also its JSON form. */

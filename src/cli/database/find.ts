@@ -2,14 +2,14 @@
 import { readFile, readlink } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hasSystemd } from "../../agent/host/systemctl.js";
+import { addressesOf } from "../../io/net/addresses-of.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
+import { MYSQL_FAMILY } from "../../kinds/databases/mysql/setup/setup.js";
+import { POSTGRESQL } from "../../kinds/databases/postgresql/setup/setup.js";
 import { run } from "../../kinds/databases/programs.js";
-import { addressesOf } from "../join/addresses.js";
+import { REDIS_FAMILY } from "../../kinds/databases/redis/setup/setup.js";
+import type { Instance, Product, Start } from "../../kinds/databases/setup/product.js";
 import { notReady } from "../join/codes.js";
-import { MYSQL_FAMILY } from "./mysql.js";
-import { POSTGRESQL } from "./postgresql.js";
-import type { Instance, Product, Start } from "./product.js";
-import { REDIS_FAMILY } from "./redis.js";
 
 const PRODUCTS: readonly Product[] = [POSTGRESQL, MYSQL_FAMILY, REDIS_FAMILY];
 const BY_HAND = "write `database` into the agent's file yourself (docs/guides/databases.md)";

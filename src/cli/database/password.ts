@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { rm } from "node:fs/promises";
 import { resolveSecret } from "../../io/secrets/secret.js";
+import type { AccountPassword } from "../../kinds/databases/setup/product.js";
 import { notReady } from "../join/codes.js";
 import { pathExists } from "../path-exists.js";
 import type { Machine } from "../setup/machine.js";
@@ -16,7 +17,7 @@ interface Talk {
 }
 
 /** Throws `CliError` or `SecretError`. */
-export class Password {
+export class Password implements AccountPassword {
   readonly file: string;
   readonly #serving: string;
   readonly #talk: Talk;
@@ -27,13 +28,11 @@ export class Password {
     this.#talk = talk;
   }
 
-  /** At the serving site. `existing`: one that the server has already. */
   async make(existing?: string): Promise<string> {
     // MySQL replicates with at most 32 bytes, and its policy may want each class of characters.
     return this.#store(existing ?? (await this.#known()) ?? `${randomBytes(14).toString("hex")}_Pm1`);
   }
 
-  /** At a standby. `isAccepted` tries the stored password at the serving site; a wrong one is not kept. */
   async fetch(isAccepted: (password: string) => Promise<boolean>): Promise<string> {
     const password = await this.#store((await this.#known()) ?? (await this.#ask()));
     if (await isAccepted(password)) return password;

@@ -10,13 +10,13 @@ import { siteId } from "../../core/base/ids.js";
 import { SecretError } from "../../io/secrets/secret.js";
 import { DatabaseError } from "../../kinds/databases/error.js";
 import { addressOf } from "../../kinds/databases/hosts.js";
+import { type Needs, SetupError } from "../../kinds/databases/setup/product.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { notReady } from "../join/codes.js";
 import type { Machine } from "../setup/machine.js";
 import { type Prompter, refuse } from "../setup/prompt.js";
 import { findDatabase } from "./find.js";
 import { Password } from "./password.js";
-import type { Needs } from "./product.js";
 
 export interface WantedDatabase {
   readonly group: string;
@@ -42,6 +42,7 @@ export async function takeDatabase(wanted: WantedDatabase, talk: Talk): Promise<
   try {
     return await prepare(wanted, talk);
   } catch (error) {
+    if (error instanceof SetupError) throw notReady(...error.lines);
     const isOfHost =
       error instanceof DatabaseError || error instanceof SecretError || "syscall" in Object(error);
     throw isOfHost ? notReady(printable((error as Error).message)) : error;
@@ -57,7 +58,7 @@ async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
   const place = { group, site, addresses, stateDir: join(etc, "none"), hasLease: "false" };
   let done: readonly string[] = [];
   for (;;) {
-    const { product, instance } = await findDatabase(addressOf({ data: "", unit: null, hosts }, site));
+    const { product, instance } = await findDatabase(addressOf({ hosts }, site));
     const { kind, name, data, unit, bin, pid } = instance;
     if (done.length === 0)
       talk.cli.note(printable(`Found ${name} in ${data}${unit === null ? "" : `, with the unit ${unit}`}.`));

@@ -3,8 +3,8 @@
  * something is down, which is printed in full. A step is printed when it ends; its start is printed only if it is slow.
  */
 
-import { readObservation, withoutPlan } from "../../core/model/legacy-text.js";
 import type { AuditRecord } from "../../core/model/state.js";
+import { readObservation, withoutPlan } from "../../core/model/status/legacy-text.js";
 import { wrap } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 

@@ -1,5 +1,5 @@
 /** What a group's `client` check has measured around one move of a drill. */
-import type { ClientMeasurement } from "../../core/model/clients.js";
+import type { ClientMeasurement } from "../../core/model/status/clients.js";
 
 /** Unit: ms. */
 export interface MeasuredOutage {

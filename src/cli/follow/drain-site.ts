@@ -10,7 +10,7 @@ import { AdminError } from "../../client/error.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { runningPlan } from "../../core/model/group.js";
 import { outageMsOf } from "../../core/model/move.js";
-import { describeOutage } from "../../core/model/move-outage.js";
+import { describeOutage } from "../../core/model/status/move-outage.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";

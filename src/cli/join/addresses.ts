@@ -1,9 +1,9 @@
 /** The addresses of a joining machine. */
-import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { BlockList, createServer, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { WitnessConfig } from "../../core/model/config.js";
+import { addressesOf } from "../../io/net/addresses-of.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { isLoopback } from "../../io/tls/warnings.js";
 import { parseAddress } from "../../protocol/transport/address.js";
@@ -39,11 +39,6 @@ export function movedTo(model: WitnessConfig, host: string): WitnessConfig {
 export function entryOf({ site, peers, admin, dns, metrics, dashboard }: WitnessConfig): object {
   const peer = peers.length === 1 ? peers[0] : peers;
   return { site: site ?? undefined, peer, admin, dns: dns ?? undefined, metrics, dashboard };
-}
-
-/** The IP addresses of a host; none if it does not resolve. */
-export async function addressesOf(host: string): Promise<string[]> {
-  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
 }
 
 /** The error code of an attempt to listen there; null: it works. */

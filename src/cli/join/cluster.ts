@@ -5,7 +5,7 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
-import { INVITATIONS_VERSION } from "../../core/model/log-version.js";
+import { INVITATIONS_VERSION } from "../../core/model/log/log-version.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { authorityName, isOwnAuthority } from "../../io/tls/chain.js";
 import { isLoopback } from "../../io/tls/warnings.js";

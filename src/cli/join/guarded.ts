@@ -2,9 +2,9 @@
 import { isIP } from "node:net";
 import { singleProbes } from "../../config/single-probes.js";
 import type { SiteId } from "../../core/base/ids.js";
+import { agentsAt } from "../../core/model/agents/lease.js";
 import { type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from "../../core/model/config.js";
-import { formatBytes } from "../../core/model/data-text.js";
-import { agentsAt } from "../../core/model/lease.js";
+import { formatBytes } from "../../core/model/database/text.js";
 import { formatHostPort, type HostPort, hostPortOf } from "../../io/net/host-port.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { DEFAULTS } from "../../schema/defaults.js";

@@ -2,8 +2,14 @@
 import { isMap } from "yaml";
 import { type SiteId, siteId } from "../../core/base/ids.js";
 import { type StatusReport, unknownGroupText } from "../../core/model/admin.js";
+import {
+  agentsAt,
+  agentTarget,
+  allAgents,
+  needsOneAgent,
+  siteOfAgent,
+} from "../../core/model/agents/lease.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
-import { agentsAt, agentTarget, allAgents, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
 import type { Ticket } from "../../core/model/state.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import { type Invitation, isPending } from "../../core/model/access.js";
+import { shellWord } from "../../io/exec/shell-word.js";
 import { JOIN_ANSWER_BYTES } from "../../io/limits/tcp-ports.js";
 import { TlsFileError } from "../../io/tls/credentials.js";
 import { formatDate } from "../../io/tls/verify.js";
@@ -15,7 +16,6 @@ import { invitationId, type JoinDelivery, NO_BODY } from "../../protocol/admin/w
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, calledOffError, cliErrorOf, EXIT } from "../exit-codes.js";
 import { withClient } from "../request/ask.js";
-import { shellWord } from "../setup/copy-lines.js";
 import { certificateOf, issueFor } from "../setup/tls-folder.js";
 import { type Cluster, type InviteOptions, inspectCluster, type Newcomer } from "./cluster.js";
 import { joinError } from "./codes.js";

@@ -7,8 +7,9 @@ import { parseConfig } from "../../config/config.js";
 import { type LocalConfig, parseLocalConfig } from "../../config/local-file.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import { decodeIdentity } from "../../format/identity.js";
+import { addressesOf } from "../../io/net/addresses-of.js";
 import { isLoopback } from "../../io/tls/warnings.js";
 import { parseAddress } from "../../protocol/transport/address.js";
 import { formatProblem } from "../../schema/problem.js";
@@ -17,15 +18,7 @@ import { listeningOf } from "../../witness/config/own-settings.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 import type { Machine } from "../setup/machine.js";
-import {
-  addressesOf,
-  entryOf,
-  hostOf,
-  listenFault,
-  movedTo,
-  ownHosts,
-  unreachableWitnesses,
-} from "./addresses.js";
+import { entryOf, hostOf, listenFault, movedTo, ownHosts, unreachableWitnesses } from "./addresses.js";
 import { notReady, occupied } from "./codes.js";
 import { type Joiner, type JoinOptions, textOf } from "./joiner.js";
 import type { WitnessOffer } from "./messages.js";

@@ -7,8 +7,8 @@ import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
+import { shellWord } from "../../io/exec/shell-word.js";
 import { CliError } from "../exit-codes.js";
-import { shellWord } from "../setup/copy-lines.js";
 import type { InviteOptions, Newcomer } from "./cluster.js";
 
 /** What an invitation has given out. */

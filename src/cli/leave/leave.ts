@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { StatusReport } from "../../core/model/admin.js";
-import { awaitedAgents } from "../../core/model/leave.js";
+import { awaitedAgents } from "../../core/model/agents/leave.js";
 import { STATUS_PATTERNS_MAX } from "../../io/limits/tcp-ports.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { LeavePreview } from "../../protocol/admin/wire-leave.js";

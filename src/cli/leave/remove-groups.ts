@@ -2,7 +2,7 @@
 import { type Document, isMap, isNode, visit } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { matchesGlob } from "../../core/model/status-filter.js";
+import { matchesGlob } from "../../core/model/status/status-filter.js";
 import { refusalError, requireValid } from "../config/apply.js";
 import { editedConfig } from "../config/edit.js";
 

@@ -1,6 +1,6 @@
 /** The response to a write: what was decided, and its log index. */
 
-import { namesEpoch, reworded } from "../../core/model/legacy-text.js";
+import { namesEpoch, reworded } from "../../core/model/status/legacy-text.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { type Cli, printable } from "../../text/terminal.js";
 

@@ -4,8 +4,8 @@
  */
 
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
-import { reworded } from "../../core/model/legacy-text.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
+import { reworded } from "../../core/model/status/legacy-text.js";
 import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
 import { lastLed, renderOutdated } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
@@ -82,7 +82,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
   ];
 }
 
-/** Agents are watched beside the targets, under this name (core/model/lease.ts). */
+/** Agents are watched beside the targets, under this name (core/model/agents/lease.ts). */
 const PREFIX = "agent ";
 
 /** The members and the configured agents, named as in their certificates: `witness/w-a`, `agent/a`. */

@@ -4,7 +4,7 @@
  * everything.
  */
 
-import type { DataConfig } from "../../core/model/data.js";
+import type { DataConfig } from "../../core/model/database/data.js";
 import type { FailoverBound } from "../../core/witness/status/failover-bound.js";
 import { alike, mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatProblem, mergeProblems } from "../../schema/problem.js";

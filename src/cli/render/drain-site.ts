@@ -1,6 +1,6 @@
 /** The report of `pointsman drain-site`. */
 
-import { formatBound, type MoveOutage } from "../../core/model/move-outage.js";
+import { formatBound, type MoveOutage } from "../../core/model/status/move-outage.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { plural, span } from "../../text/words.js";

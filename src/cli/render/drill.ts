@@ -1,9 +1,9 @@
 /** The output of a drill: both moves side by side, or the group's state if it ended early. Pure. */
 import { rollbackOwed, runningPlan } from "../../core/model/group.js";
 import type { Move } from "../../core/model/move.js";
-import { formatBound } from "../../core/model/move-outage.js";
-import type { Readiness } from "../../core/model/readiness.js";
 import type { GroupState } from "../../core/model/state.js";
+import { formatBound } from "../../core/model/status/move-outage.js";
+import type { Readiness } from "../../core/model/status/readiness.js";
 import { STEP_ORDER, type StepName } from "../../core/model/step.js";
 import { renderReadiness } from "../../text/readiness.js";
 import { columns, indent } from "../../text/table.js";

@@ -1,9 +1,9 @@
 /** What `enable` is about to change, and what is in force afterwards. */
 import type { GroupReport } from "../../core/model/admin.js";
+import { agentHookMs } from "../../core/model/agents/lease.js";
 import type { GroupConfig } from "../../core/model/config.js";
-import { agentHookMs } from "../../core/model/lease.js";
+import { isAwaitedCopy } from "../../core/model/database/unbuilt-standby.js";
 import { isZoneRoute } from "../../core/model/route.js";
-import { isAwaitedCopy } from "../../core/model/unbuilt-standby.js";
 import { labelOf } from "../../kinds/routes/drivers.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";

@@ -6,10 +6,10 @@
  * status, if available, adds the evidence behind each opinion and distinguishes stale from abstaining witnesses.
  */
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
-import { reworded, withoutHoldReason } from "../../core/model/legacy-text.js";
 import { type SiteVerdict, shownSinceMs, type TargetVerdict } from "../../core/model/observation.js";
 import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { WitnessRecord } from "../../core/model/state.js";
+import { reworded, withoutHoldReason } from "../../core/model/status/legacy-text.js";
 import { SEE_STATUS } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { renderPlan } from "../../text/plan.js";

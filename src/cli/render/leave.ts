@@ -1,7 +1,7 @@
 /** What `leave` is about to do, and what is in force afterwards. */
 
+import type { LeaveRemark } from "../../core/model/agents/leave.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
-import type { LeaveRemark } from "../../core/model/leave.js";
 import { isZoneRoute } from "../../core/model/route.js";
 import { labelOf } from "../../kinds/routes/drivers.js";
 import { routeSpecOf } from "../../kinds/routes/specs.js";

@@ -1,12 +1,8 @@
 /** The shell commands that copy certificates to the machines that use them. Pure. */
+import { shellWord } from "../../io/exec/shell-word.js";
 import { formatDate, isMachine } from "../../io/tls/verify.js";
 import { isLoopback } from "../../io/tls/warnings.js";
 import type { Issued } from "./tls-folder.js";
-
-/** Quotes the text as one shell word. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
 
 /** The ssh destination of the machine, or a word for the user to replace if its host is unknown. */
 export function sshTarget({ name, hosts }: Issued): string {

@@ -5,7 +5,7 @@ import { isIP, SocketAddress } from "node:net";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { parseConfig } from "../../config/config.js";
-import { namesEpochRecord } from "../../core/model/legacy-text.js";
+import { namesEpochRecord } from "../../core/model/status/legacy-text.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import { dnsName } from "../../schema/values.js";

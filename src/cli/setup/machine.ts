@@ -8,12 +8,12 @@ import { chmod, mkdir, open, readdir, readFile, rename, rm } from "node:fs/promi
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SERVICE_USER } from "../../config/service-user.js";
+import { shellWord } from "../../io/exec/shell-word.js";
 import { syncDirectory } from "../../io/files.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { SecretForm } from "../../kinds/spec.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
-import { shellWord } from "./copy-lines.js";
 import { ETC, TLS_FOLDER } from "./options.js";
 
 /** Who may read a file. Only a file for "witness" belongs to the witness's user. */

@@ -6,8 +6,8 @@ import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from "n
 import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type IdentityKind, ROLES } from "../../core/model/access.js";
+import { allAgents } from "../../core/model/agents/lease.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { allAgents } from "../../core/model/lease.js";
 import { syncDirectory } from "../../io/files.js";
 import { authorityName, isSignedBy } from "../../io/tls/chain.js";
 import { certificatesIn, pathsIn, readTlsFile, TlsFileError } from "../../io/tls/credentials.js";

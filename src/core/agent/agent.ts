@@ -12,16 +12,22 @@
 
 import { assert, assertNever } from "../base/assert.js";
 import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base/ids.js";
-import type { AgentGroupReply, AgentGroupReport, AgentReply, AgentReport, Order } from "../model/agent.js";
-import { AgentPace } from "../model/agent-pace.js";
+import type {
+  AgentGroupReply,
+  AgentGroupReport,
+  AgentReply,
+  AgentReport,
+  Order,
+} from "../model/agents/agent.js";
+import { AgentPace } from "../model/agents/agent-pace.js";
+import { LEASE_DEFAULTS, type LeaseTerms } from "../model/agents/lease.js";
+import type { LeaveOrder } from "../model/agents/leave.js";
 import { lookup } from "../model/group.js";
-import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
-import type { LeaveOrder } from "../model/leave.js";
-import { cutFaultText, FAULTS_MAX, type HostFault, isCaution } from "../model/readiness.js";
+import { cutFaultText, FAULTS_MAX, type HostFault, isCaution } from "../model/status/readiness.js";
 import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, isUndecided, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
-import { Database } from "./database.js";
+import { Database } from "./database/database.js";
 import { Gaps } from "./gaps.js";
 import { Gate } from "./gate.js";
 import {

@@ -6,7 +6,7 @@
  * Invariant: once a host has heard of a ticket and its gate has taken effect, that gate is never bypassed again.
  */
 import { epoch, type SiteId } from "../base/ids.js";
-import type { AgentGroupReply } from "../model/agent.js";
+import type { AgentGroupReply } from "../model/agents/agent.js";
 import type { GroupMemory, Memory } from "./contract.js";
 
 /** How long a new agent waits for the leader's word. Its disk may be a lost one's replacement, at a standby. */

@@ -15,13 +15,13 @@
  */
 
 import type { Epoch } from "../base/ids.js";
-import type { AgentReply, AgentReport, PeerAgent } from "../model/agent.js";
-import type { DataFacts } from "../model/data.js";
-import type { FailsafeMessage } from "../model/failsafe.js";
-import type { Departure, DepartureReport } from "../model/leave.js";
-import type { HostFault } from "../model/readiness.js";
+import type { AgentReply, AgentReport, PeerAgent } from "../model/agents/agent.js";
+import type { FailsafeMessage } from "../model/agents/failsafe.js";
+import type { Departure, DepartureReport } from "../model/agents/leave.js";
+import type { DataFacts } from "../model/database/data.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
-import type { DataJob } from "./data-job.js";
+import type { HostFault } from "../model/status/readiness.js";
+import type { DataJob } from "./database/job.js";
 import type { HandoverState } from "./handover-state.js";
 
 /** One of a gate's two slots. */

@@ -3,8 +3,8 @@
  * the gate, so the lease's safety does not depend on it. Times are those of `HostClock`.
  */
 import type { Epoch } from "../base/ids.js";
-import type { AgentGroupReply, AgentGroupReport } from "../model/agent.js";
-import { formatGapLength, type Gap, type GateChange } from "../model/gap.js";
+import type { AgentGroupReply, AgentGroupReport } from "../model/agents/agent.js";
+import { formatGapLength, type Gap, type GateChange } from "../model/agents/gap.js";
 import type { AgentContext } from "./agent-context.js";
 import { isBeforeTicket } from "./bypass.js";
 import type { Gate } from "./gate.js";

@@ -16,9 +16,9 @@
  */
 import { assert } from "../base/assert.js";
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
-import type { AgentGroupReply, LeaseRequest } from "../model/agent.js";
-import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
-import { cutFaultText } from "../model/readiness.js";
+import type { AgentGroupReply, LeaseRequest } from "../model/agents/agent.js";
+import { holderTimerMs, type LeaseTerms } from "../model/agents/lease.js";
+import { cutFaultText } from "../model/status/readiness.js";
 import type { AgentContext } from "./agent-context.js";
 import type { OpenGate, Slot } from "./contract.js";
 

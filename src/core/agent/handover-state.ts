@@ -5,13 +5,18 @@
  * the state of the kernel's gate (docs/internals/protocol.md, F7).
  */
 import type { LogIndex } from "../base/ids.js";
-import type { AgentGroupReply } from "../model/agent.js";
-import { failsafeMembers, floor } from "../model/command-shape.js";
-import { type DataReply, type DataSource, NOTHING_EXPECTED, type RejoinRequest } from "../model/data.js";
-import type { MembershipVersion } from "../model/failsafe.js";
-import type { Gap } from "../model/gap.js";
-import type { LeaseTerms } from "../model/lease.js";
-import { amount, count, flag, list, optional, orNull, shape, text } from "../model/shape.js";
+import type { AgentGroupReply } from "../model/agents/agent.js";
+import type { MembershipVersion } from "../model/agents/failsafe.js";
+import type { Gap } from "../model/agents/gap.js";
+import type { LeaseTerms } from "../model/agents/lease.js";
+import {
+  type DataReply,
+  type DataSource,
+  NOTHING_EXPECTED,
+  type RejoinRequest,
+} from "../model/database/data.js";
+import { failsafeMembers, floor } from "../model/log/command-shape.js";
+import { amount, count, flag, list, optional, orNull, shape, text } from "../model/log/shape.js";
 
 export interface HandoverState {
   /** The newest state that a reply was based on. */

@@ -1,5 +1,5 @@
 /** The agent's record of time: a clock that includes suspend, and what has recently delayed the process. */
-import { formatGapLength } from "../model/gap.js";
+import { formatGapLength } from "../model/agents/gap.js";
 import type { AgentInput } from "./contract.js";
 
 /** A longer wait for a tick counts as a pause of the process. Unit: ms. */

@@ -1,11 +1,12 @@
 /**
- * The agent's part in `pointsman leave` (model/leave.ts): when the host lets go of a group, and when it cleans up.
+ * The agent's part in `pointsman leave` (model/agents/leave.ts): when the host lets go of a group, and when it cleans
+ * up.
  *
  * Invariant: once a group's departure has begun, also before a restart, the agent does nothing else for that group.
  */
-import type { AgentGroupReply } from "../model/agent.js";
-import type { Departure, DepartureReport, LeaveOrder } from "../model/leave.js";
-import { cutFaultText } from "../model/readiness.js";
+import type { AgentGroupReply } from "../model/agents/agent.js";
+import type { Departure, DepartureReport, LeaveOrder } from "../model/agents/leave.js";
+import { cutFaultText } from "../model/status/readiness.js";
 import type { AgentContext } from "./agent-context.js";
 
 const RETRY_MS = 3000;

@@ -6,7 +6,7 @@
  * that is no longer ordered is stopped.
  */
 import type { Epoch } from "../base/ids.js";
-import type { Order, OrderOutcome } from "../model/agent.js";
+import type { Order, OrderOutcome } from "../model/agents/agent.js";
 import type { StepKey, StepOutcome } from "../model/state.js";
 import type { AgentContext } from "./agent-context.js";
 import type { HookOrder } from "./contract.js";

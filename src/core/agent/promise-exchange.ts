@@ -1,18 +1,18 @@
 /** An agent's failsafe for all of its groups: the messages to and from other agents, and its part of each report. */
 
 import type { LogIndex, SiteId } from "../base/ids.js";
-import type { AgentGroupReply, PeerAgent } from "../model/agent.js";
+import type { AgentGroupReply, PeerAgent } from "../model/agents/agent.js";
 import {
   compareVersions,
   type FailsafeMessage,
   type FailsafeReport,
   type PromiseRequest,
-} from "../model/failsafe.js";
-import type { LeaseTerms } from "../model/lease.js";
+} from "../model/agents/failsafe.js";
+import type { LeaseTerms } from "../model/agents/lease.js";
 import type { AgentContext } from "./agent-context.js";
 import { endsOthersBypass } from "./bypass.js";
 import type { GroupMemory } from "./contract.js";
-import type { Database } from "./database.js";
+import type { Database } from "./database/database.js";
 import type { Gate } from "./gate.js";
 import type { SavedReply } from "./handover-state.js";
 import { Promises } from "./promises.js";

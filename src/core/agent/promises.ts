@@ -1,13 +1,13 @@
 /**
- * One agent's part in one group's failsafe (model/failsafe.ts): the promises that it gives as a failsafe member, and
- * the ones that it collects as a holder.
+ * One agent's part in one group's failsafe (model/agents/failsafe.ts): the promises that it gives as a failsafe member,
+ * and the ones that it collects as a holder.
  *
  * Invariants, which docs/internals/protocol.md builds on:
  * - the membership version only rises, and no promise below it is given or used; it is forgotten only with the token;
  * - a holder uses a membership only after a leader has granted it a lease, so never one from a deposed leader alone;
  * - a lease needs the promise of every member, each for that very lease request.
  */
-import type { AgentGroupReply } from "../model/agent.js";
+import type { AgentGroupReply } from "../model/agents/agent.js";
 import {
   compareVersions,
   type FailsafeMember,
@@ -16,8 +16,8 @@ import {
   type MembershipVersion,
   NO_VERSION,
   type PromiseRequest,
-} from "../model/failsafe.js";
-import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
+} from "../model/agents/failsafe.js";
+import { holderTimerMs, type LeaseTerms } from "../model/agents/lease.js";
 import { TICK_MAX_MS } from "./contract.js";
 import type { PromisesHandover } from "./handover-state.js";
 

@@ -9,9 +9,9 @@
  * - they count as stopped only when the host has confirmed it, and no deadline has been set since;
  * - a deadline that is open because the gate is bypassed ends with that bypass, at the latest.
  */
-import type { AgentGroupReport, OrderOutcome } from "../model/agent.js";
-import { SERVICES_RETRY_MS, shortStopFault } from "../model/lease.js";
-import { cutFaultText, type HostFault } from "../model/readiness.js";
+import type { AgentGroupReport, OrderOutcome } from "../model/agents/agent.js";
+import { SERVICES_RETRY_MS, shortStopFault } from "../model/agents/lease.js";
+import { cutFaultText, type HostFault } from "../model/status/readiness.js";
 import type { AgentContext } from "./agent-context.js";
 
 /** What the rest of the agent knows about the group. */

@@ -2,7 +2,7 @@
  * The processes that a group needs on this host. If one exits, the agent reports trouble, which the witnesses count as
  * its site being down. No gate is closed: if no other site can take over, the remaining processes keep serving.
  */
-import { cutFaultText } from "../model/readiness.js";
+import { cutFaultText } from "../model/status/readiness.js";
 
 /** When the absence of one process counts. */
 export interface WatchRule {

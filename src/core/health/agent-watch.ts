@@ -17,11 +17,11 @@
 import type { Epoch } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { AgentHeard } from "../model/admin.js";
-import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agent.js";
+import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agents/agent.js";
+import type { AgentFailsafe, LiveStatus } from "../model/agents/failsafe-status.js";
+import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/agents/lease.js";
 import { type ClusterConfig, isRequiredOfPrimary, type TargetKey, targetKey } from "../model/config.js";
-import type { AgentFailsafe, LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
 import { formatMs } from "./evidence-text.js";
 import { quickSilenceOf } from "./quick-silence.js";

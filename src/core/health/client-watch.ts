@@ -4,8 +4,14 @@
  *
  * Up: the check passes. Down: it has failed for `LASTING_MS`, and nothing explains that. Unknown: all that is between.
  */
-import type { ClientCheck, ClientMeasurement, ClientOutage, ExpectedFailure } from "../model/clients.js";
+
 import type { Opinion, ProbeResult } from "../model/observation.js";
+import type {
+  ClientCheck,
+  ClientMeasurement,
+  ClientOutage,
+  ExpectedFailure,
+} from "../model/status/clients.js";
 
 /** Longer than the restart of a service, or a failover that goes well. Unit: ms. */
 const LASTING_MS = 10_000;

@@ -16,7 +16,9 @@ import { assert } from "../base/assert.js";
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { nextFraction, randomState } from "../base/random.js";
 import type { AgentHeard } from "../model/admin.js";
-import type { AgentReply, AgentReport } from "../model/agent.js";
+import type { AgentReply, AgentReport } from "../model/agents/agent.js";
+import type { LiveStatus } from "../model/agents/failsafe-status.js";
+import { agentTarget, watchedOf } from "../model/agents/lease.js";
 import {
   allTargets,
   type ClusterConfig,
@@ -30,10 +32,8 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
-import type { LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { type BeatAge, beatLimitMs } from "../model/heartbeat.js";
-import { agentTarget, watchedOf } from "../model/lease.js";
 import type {
   Discovery,
   GroupView,
@@ -45,11 +45,11 @@ import type {
   ViewHeader,
 } from "../model/observation.js";
 import { probedUnder } from "../model/primary-checks.js";
-import type { HostFault } from "../model/readiness.js";
 import type { State } from "../model/state.js";
+import type { HostFault } from "../model/status/readiness.js";
 import { AgentWatch } from "./agent-watch.js";
 import { ClientWatch } from "./client-watch.js";
-import { DataWatch } from "./data-watch.js";
+import { DataWatch } from "./database/watch.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HostSilence } from "./host-silence.js";
 import { ProbePace } from "./probe-pace.js";

@@ -5,6 +5,8 @@
  *
  * All times are local to this witness, so no clocks are compared.
  */
+
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -12,7 +14,6 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
-import { agentsAt, agentTarget } from "../model/lease.js";
 import type { UnheardSite } from "../model/observation.js";
 
 /** A failure that has ended, between two probes that passed. Unit: ms, monotonic. */

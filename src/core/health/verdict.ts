@@ -15,6 +15,7 @@
  *           fault than the site.
  */
 import { logIndex, type SiteId, type WitnessId } from "../base/ids.js";
+import { agentsAt, agentTarget, needsOneAgent } from "../model/agents/lease.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -23,14 +24,13 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
-import { DATA_TARGET, isUnsynced } from "../model/data.js";
+import { DATA_TARGET, isUnsynced } from "../model/database/data.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Observation, Opinion, OwnProbe, SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { isServiceExpected, probedUnder } from "../model/primary-checks.js";
-import { currentFaults, type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
-import { UNSYNCED_TEXT } from "./data-fitness.js";
+import { currentFaults, type Fault, stopsFailover, stopsPlanned } from "../model/status/readiness.js";
+import { UNSYNCED_TEXT } from "./database/fitness.js";
 
 type Records = State["witnesses"];
 

@@ -8,19 +8,19 @@
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
-import type { ClientStatus } from "./clients.js";
+import type { FailsafeStatus } from "./agents/failsafe-status.js";
+import type { LeaveCommand } from "./agents/leave.js";
 import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
-import type { DataLoss, DataStatus } from "./data.js";
-import type { FailsafeStatus } from "./failsafe-status.js";
-import type { LeaveCommand } from "./leave.js";
+import type { DataLoss, DataStatus } from "./database/data.js";
 import type { Maintenance, MaintenanceCommand } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
 import type { ReceiverReport } from "./notify.js";
 import type { OwnProbe, SiteVerdict } from "./observation.js";
-import type { Readiness } from "./readiness.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
+import type { ClientStatus } from "./status/clients.js";
+import type { Readiness } from "./status/readiness.js";
 import type { TakeoverReport, TakeoverRequest } from "./takeover.js";
 
 /**

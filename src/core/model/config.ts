@@ -13,10 +13,10 @@ import type { ExecHook } from "../../kinds/routes/spec.js";
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
-import type { ClientCheck } from "./clients.js";
-import type { DataConfig } from "./data.js";
+import type { DataConfig } from "./database/data.js";
 import type { ReceiverConfig } from "./notify.js";
 import { isZoneRoute, type RouteConfig } from "./route.js";
+import type { ClientCheck } from "./status/clients.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
 
 /** Maximum number of voting witnesses: above this, Raft's majority costs more than another witness gains. */

@@ -6,12 +6,12 @@
  * limits change only with the log version.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
-import { lossEstimate, moveOutage, planKind, wallMs as wallTime } from "./command-shape.js";
-import type { DataLoss } from "./data.js";
-import { logVersionOf, MOVES_VERSION } from "./log-version.js";
-import type { MoveOutage } from "./move-outage.js";
-import { count, flag, integer, list, oneOf, optional, orNull, shape, text, tuple } from "./shape.js";
+import type { DataLoss } from "./database/data.js";
+import { lossEstimate, moveOutage, planKind, wallMs as wallTime } from "./log/command-shape.js";
+import { logVersionOf, MOVES_VERSION } from "./log/log-version.js";
+import { count, flag, integer, list, oneOf, optional, orNull, shape, text, tuple } from "./log/shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
+import type { MoveOutage } from "./status/move-outage.js";
 import { STEP_ORDER } from "./step.js";
 
 /** How many moves a group keeps. */

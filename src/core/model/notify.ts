@@ -12,10 +12,10 @@
 import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";
 import type { NeededSecret } from "../../kinds/spec.js";
 import type { Epoch, LogIndex, SiteId, WitnessId } from "../base/ids.js";
-import type { AgentFault } from "./agent-faults.js";
-import type { REJOIN_WAITS } from "./data.js";
+import type { AgentFault } from "./agents/agent-faults.js";
+import type { REJOIN_WAITS } from "./database/data.js";
 import type { PlanKind } from "./state.js";
-import { matchesGlob } from "./status-filter.js";
+import { matchesGlob } from "./status/status-filter.js";
 
 export type Severity = "critical" | "warning" | "info";
 

@@ -6,7 +6,7 @@
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import type { TargetKey } from "./config.js";
-import type { Preflight } from "./readiness.js";
+import type { Preflight } from "./status/readiness.js";
 
 export type Opinion = "up" | "down" | "unknown";
 

@@ -8,24 +8,24 @@
 
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { Access } from "./access.js";
-import type { AgentFault, AgentHosts } from "./agent-faults.js";
-import type { NotServed } from "./clients.js";
+import type { AgentFault, AgentHosts } from "./agents/agent-faults.js";
+import type { Failsafe } from "./agents/failsafe.js";
+import type { GapTotals, RecordedGap } from "./agents/gap.js";
+import type { Leave } from "./agents/leave.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
-import type { DataLoss, DataSource, Reached, RejoinRequest } from "./data.js";
-import type { Failsafe } from "./failsafe.js";
-import type { GapTotals, RecordedGap } from "./gap.js";
+import type { DataLoss, DataSource, Reached, RejoinRequest } from "./database/data.js";
+import type { FormerSource, ReportedFinding } from "./database/set-aside.js";
 import type { HoldTimes } from "./hold.js";
-import type { Leave } from "./leave.js";
 import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
-import type { FormerTtl, MoveOutage } from "./move-outage.js";
 import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
-import type { RecordedPreflight } from "./readiness.js";
 import type { OutdatedRecords } from "./records.js";
-import type { FormerSource, ReportedFinding } from "./set-aside.js";
+import type { NotServed } from "./status/clients.js";
+import type { FormerTtl, MoveOutage } from "./status/move-outage.js";
+import type { RecordedPreflight } from "./status/readiness.js";
 import type { StepName } from "./step.js";
 import type { GroupTakeover, Takeover } from "./takeover.js";
 

@@ -1,9 +1,9 @@
 /** The part that agents play in a step, and how it affects the outcome. */
 
+import { agentHookMs, agentTarget, holdersOf } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
-import { hasAllWrites } from "../model/data.js";
+import { hasAllWrites } from "../model/database/data.js";
 import { isLeased } from "../model/group.js";
-import { agentHookMs, agentTarget, holdersOf } from "../model/lease.js";
 import type { StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { asClause } from "../model/step.js";
 import { isTakeoverPlan } from "../model/takeover.js";

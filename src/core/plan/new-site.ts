@@ -7,10 +7,10 @@
  */
 
 import type { SiteId } from "../base/ids.js";
+import { PRIMARY_SILENT } from "../model/agents/failsafe.js";
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
-import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep, isGranted } from "../model/group.js";
-import { agentsAt, agentTarget } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { Plan, StepName, StepOutcome, StepRecord } from "../model/state.js";

@@ -35,9 +35,9 @@
 
 import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
+import { hasUnknownFailsafe } from "../model/agents/failsafe.js";
 import type { GroupConfig } from "../model/config.js";
-import { describeLoss } from "../model/data-text.js";
-import { hasUnknownFailsafe } from "../model/failsafe.js";
+import { describeLoss } from "../model/database/text.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, Plan, StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";

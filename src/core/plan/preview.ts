@@ -2,14 +2,14 @@
 import { isReadable } from "../../kinds/routes/exec/spec.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview, StepPreview } from "../model/admin.js";
+import { stopMsOf } from "../model/agents/lease.js";
 import type { GroupConfig } from "../model/config.js";
-import { DATA_STOP_MS } from "../model/data.js";
+import { DATA_STOP_MS } from "../model/database/data.js";
 import { takenFrom } from "../model/group.js";
-import { stopMsOf } from "../model/lease.js";
-import { isStepDone } from "../model/legacy-text.js";
 import { movesOf } from "../model/move.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
+import { isStepDone } from "../model/status/legacy-text.js";
 import { attemptsOf, deadlineMs, retryAtMs, stepsOf } from "./steps.js";
 
 /** The number of recent runs of a step that are considered. */

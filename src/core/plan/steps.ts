@@ -3,9 +3,9 @@
  */
 import { routeSpecOf } from "../../kinds/routes/specs.js";
 import type { SiteId } from "../base/ids.js";
+import { agentHookMs, stopMsOf } from "../model/agents/lease.js";
 import type { GroupConfig } from "../model/config.js";
 import { isLeased } from "../model/group.js";
-import { agentHookMs, stopMsOf } from "../model/lease.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import { routeDrainMs, routeMs } from "../model/route.js";
 import type { PlanKind, StepName, StepOutcome, StepRecord, Ticket } from "../model/state.js";

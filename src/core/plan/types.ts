@@ -1,7 +1,7 @@
 /** The input of `nextAction`, and the actions that it returns to the leader. */
 import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
 import type { ClusterConfig, GroupConfig, TargetKey } from "../model/config.js";
-import type { DataLoss } from "../model/data.js";
+import type { DataLoss } from "../model/database/data.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, StepKey, StepOutcome } from "../model/state.js";
 import type { Partner } from "../model/together.js";

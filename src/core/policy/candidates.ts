@@ -7,9 +7,9 @@
  */
 
 import type { SiteId, WitnessId } from "../base/ids.js";
+import { agentsAt } from "../model/agents/lease.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
-import { DATA_TARGET } from "../model/data.js";
-import { agentsAt } from "../model/lease.js";
+import { DATA_TARGET } from "../model/database/data.js";
 import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Discovery, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import { isServiceDown } from "../model/primary-checks.js";

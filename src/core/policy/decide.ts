@@ -2,9 +2,9 @@
 
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
-import { hasUnknownFailsafe } from "../model/failsafe.js";
+import { hasUnknownFailsafe } from "../model/agents/failsafe.js";
+import { describeLeave } from "../model/agents/leave.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
-import { describeLeave } from "../model/leave.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";

@@ -1,5 +1,5 @@
 /** Formats evidence: each witness's opinion of each target, worded the same in status, audit records and notes. */
-import { agentTarget } from "../model/lease.js";
+import { agentTarget } from "../model/agents/lease.js";
 import type { SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { IDLE_TEXT } from "../model/primary-checks.js";
 

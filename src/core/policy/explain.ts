@@ -1,7 +1,8 @@
 /** Explains why a group does not move. */
+
+import { describeLeave } from "../model/agents/leave.js";
 import { majority } from "../model/config.js";
 import { isLastPlanFailed, runningPlan } from "../model/group.js";
-import { describeLeave } from "../model/leave.js";
 import { failoverHoldDownLeftMs } from "./after-planned-move.js";
 import { missingApproval } from "./approval.js";
 import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";

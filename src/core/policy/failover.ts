@@ -1,8 +1,8 @@
 /** Policy for a group that moves alone: follow the primary's verdict, and recover from a failed switch. */
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
-import { DATA_TARGET, isSourceInDoubt, isSourceUnwatched } from "../model/data.js";
-import { forceCommand } from "../model/data-text.js";
+import { DATA_TARGET, isSourceInDoubt, isSourceUnwatched } from "../model/database/data.js";
+import { forceCommand } from "../model/database/text.js";
 import { isLastPlanFailed } from "../model/group.js";
 import { failoverHoldDownLeftMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";

@@ -1,16 +1,16 @@
-/** What the failsafe (model/failsafe.ts) keeps from happening, and what an operator can do about it. */
+/** What the failsafe (model/agents/failsafe.ts) keeps from happening, and what an operator can do about it. */
 
 import type { SiteId } from "../base/ids.js";
-import { removedHolders, straysOf } from "../model/agent-faults.js";
-import { targetKey } from "../model/config.js";
+import { removedHolders, straysOf } from "../model/agents/agent-faults.js";
 import {
   awaitedHolders,
   failsafeOf,
   hasUnknownFailsafe,
   PRIMARY_SILENT,
   unaidedHolders,
-} from "../model/failsafe.js";
-import { agentTarget } from "../model/lease.js";
+} from "../model/agents/failsafe.js";
+import { agentTarget } from "../model/agents/lease.js";
+import { targetKey } from "../model/config.js";
 import type { PolicyInput } from "./candidates.js";
 import { names } from "./evidence-text.js";
 

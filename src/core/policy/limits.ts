@@ -1,6 +1,7 @@
 /** What blocks a switch whatever its target: the hold-down, the budget, and agents that have never run. */
+
+import { agentTarget, isUngated } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
-import { agentTarget, isUngated } from "../model/lease.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration, names } from "./evidence-text.js";
 

@@ -3,9 +3,9 @@
  * says what it would do if that site held the ticket.
  */
 import type { SiteId } from "../base/ids.js";
-import { DATA_TARGET } from "../model/data.js";
-import { leaseAt } from "../model/lease.js";
-import { asObserved } from "../model/legacy-text.js";
+import { leaseAt } from "../model/agents/lease.js";
+import { DATA_TARGET } from "../model/database/data.js";
+import { asObserved } from "../model/status/legacy-text.js";
 import type { Decision, Wanted } from "./approval.js";
 import type { PolicyInput } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";

@@ -5,11 +5,11 @@
  * In a group with `data`, only the databases decide.
  */
 import type { SiteId } from "../base/ids.js";
+import { agentTarget } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
-import { DATA_TARGET } from "../model/data.js";
-import { agentTarget } from "../model/lease.js";
-import { isSignOfServices, mentionsServices } from "../model/legacy-text.js";
+import { DATA_TARGET } from "../model/database/data.js";
 import type { Discovery, Opinion } from "../model/observation.js";
+import { isSignOfServices, mentionsServices } from "../model/status/legacy-text.js";
 import { type HeardView, type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
 

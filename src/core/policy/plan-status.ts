@@ -1,6 +1,6 @@
 /** Describes a running plan, for status and for refusals. */
 import type { PolicyStatus } from "../model/admin.js";
-import { hasUnknownFailsafe, PRIMARY_SILENT } from "../model/failsafe.js";
+import { hasUnknownFailsafe, PRIMARY_SILENT } from "../model/agents/failsafe.js";
 import { currentStep } from "../model/group.js";
 import type { GroupState, Plan, StepRecord } from "../model/state.js";
 import { awaitedBy } from "../model/together.js";

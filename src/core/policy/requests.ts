@@ -2,12 +2,12 @@
 
 import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy } from "../model/admin.js";
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
+import { describeLeave } from "../model/agents/leave.js";
 import type { RefusalCode } from "../model/code.js";
 import { targetKey } from "../model/config.js";
-import { DATA_TARGET } from "../model/data.js";
+import { DATA_TARGET } from "../model/database/data.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
-import { agentsAt, agentTarget } from "../model/lease.js";
-import { describeLeave } from "../model/leave.js";
 import { validateApproval } from "./approval.js";
 import { type PolicyInput, verdictOn, whyAhead, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
 import { wantedOf } from "./decide.js";

@@ -1,11 +1,11 @@
 /** Where a takeover (model/takeover.ts) sends a group, or why it leaves the group to a person. */
 
 import type { SiteId } from "../base/ids.js";
-import { straysOf } from "../model/agent-faults.js";
+import { straysOf } from "../model/agents/agent-faults.js";
 import { runningPlan, takenFrom } from "../model/group.js";
-import { TAKEOVER_REASON } from "../model/legacy-text.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { isServiceDown } from "../model/primary-checks.js";
+import { TAKEOVER_REASON } from "../model/status/legacy-text.js";
 import type { TakeoverRequest } from "../model/takeover.js";
 import type { Move } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";

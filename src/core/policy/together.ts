@@ -5,10 +5,10 @@
  * Members with different primaries, for example after a configuration change, are not moved for that reason alone.
  */
 import type { SiteId } from "../base/ids.js";
+import { isUngated } from "../model/agents/lease.js";
 import type { GroupSite } from "../model/config.js";
-import { forceCommand } from "../model/data-text.js";
+import { forceCommand } from "../model/database/text.js";
 import { isGranted, isLastPlanFailed, rollbackOwed, runningPlan } from "../model/group.js";
-import { isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";

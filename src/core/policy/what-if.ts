@@ -1,8 +1,8 @@
 /** Predicts what policy would do if the primary, or the running plan, failed now. */
 import type { SiteId } from "../base/ids.js";
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
 import { workingMode } from "../model/group.js";
-import { agentsAt, agentTarget } from "../model/lease.js";
 import type { TargetVerdict } from "../model/observation.js";
 import { failoverHoldDownLeftMs } from "./after-planned-move.js";
 import {

@@ -11,8 +11,8 @@
  */
 import type { SiteId } from "../base/ids.js";
 import type { RefusalCode } from "../model/code.js";
-import type { CommandOf } from "../model/command.js";
 import { currentStep, isGranted, lookup, rollbackOwed, runningPlan } from "../model/group.js";
+import type { CommandOf } from "../model/log/command.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 import { type Change, refused, type Stamp, withGroup } from "./change.js";
 

@@ -1,11 +1,16 @@
 /** `agent_host`, `agent_faults` and `retire`, and what other commands do to their part of the state. */
 import { type Epoch, epoch } from "../base/ids.js";
-import { type AgentFault, isSameFault, NEW_ADDRESS_TEXT, removedHolders } from "../model/agent-faults.js";
-import type { CommandOf } from "../model/command.js";
+import {
+  type AgentFault,
+  isSameFault,
+  NEW_ADDRESS_TEXT,
+  removedHolders,
+} from "../model/agents/agent-faults.js";
+import { knownAgents } from "../model/agents/known-agents.js";
 import { findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import { knownAgents } from "../model/known-agents.js";
-import { AGENT_FAULTS_VERSION, logVersionOf, RETIRED_TEXT_VERSION } from "../model/log-version.js";
+import type { CommandOf } from "../model/log/command.js";
+import { AGENT_FAULTS_VERSION, logVersionOf, RETIRED_TEXT_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, withGroup } from "./change.js";
 

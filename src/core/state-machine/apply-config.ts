@@ -10,7 +10,8 @@
 
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
-import type { CommandOf } from "../model/command.js";
+import { failsafeOf } from "../model/agents/failsafe.js";
+import { agentsAt, allWatched, newAgentsAt } from "../model/agents/lease.js";
 import {
   allTargets,
   type ClusterConfig,
@@ -19,9 +20,8 @@ import {
   type GroupConfig,
 } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
-import { failsafeOf } from "../model/failsafe.js";
 import { lookup, rollbackOwed, runningPlan, workingMode } from "../model/group.js";
-import { agentsAt, allWatched, newAgentsAt } from "../model/lease.js";
+import type { CommandOf } from "../model/log/command.js";
 import {
   CONFIG_CHANGES_VERSION,
   logVersionOf,
@@ -29,9 +29,8 @@ import {
   REMOVED_GROUPS_VERSION,
   RESTORED_OBSERVED_VERSION,
   SHORT_LISTS_VERSION,
-} from "../model/log-version.js";
+} from "../model/log/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
-import { withDataOf, withUnwatchedSource } from "./apply-data.js";
 import { withFirstFailsafe, withoutFailsafe } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { leavingConfigRefusal } from "./apply-leave.js";
@@ -40,6 +39,7 @@ import { withChangedRecords } from "./apply-records.js";
 import { preflightsAfter } from "./apply-view.js";
 import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { authorText, changeRefusal, withVersion } from "./config-versions.js";
+import { withDataOf, withUnwatchedSource } from "./database/apply-data.js";
 import { withFormerTtl } from "./former-ttl.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
 import { mayHaveReturned } from "./restore.js";

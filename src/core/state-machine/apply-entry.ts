@@ -4,8 +4,8 @@
  * of all groups and the history are copied once for the entry.
  */
 import type { LogIndex, Term } from "../base/ids.js";
-import { type Envelope, groupOfCommand } from "../model/command.js";
 import { lookup } from "../model/group.js";
+import { type Envelope, groupOfCommand } from "../model/log/command.js";
 import { type AuditRecord, type GroupState, HISTORY_MAX, type State } from "../model/state.js";
 import { type Applied, apply } from "./apply.js";
 import { assertInvariants } from "./invariants.js";

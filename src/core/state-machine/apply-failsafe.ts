@@ -1,5 +1,6 @@
 /**
- * How `panel`, `panel_end`, `hosts_off` and other commands change a group's failsafe memberships (model/failsafe.ts).
+ * How `panel`, `panel_end`, `hosts_off` and other commands change a group's failsafe memberships
+ * (model/agents/failsafe.ts).
  *
  * Invariants: the membership version only rises, and is above every former membership that is known. Only a held ticket
  * has a current membership. A former membership is kept until it has ended or the fence is finished, even if its site
@@ -9,8 +10,6 @@
  */
 
 import { logIndex } from "../base/ids.js";
-import type { CommandOf } from "../model/command.js";
-import { findGroup } from "../model/config.js";
 import {
   compareVersions,
   type Failsafe,
@@ -18,9 +17,11 @@ import {
   failsafeOf,
   hasUnknownFailsafe,
   NO_VERSION,
-} from "../model/failsafe.js";
+} from "../model/agents/failsafe.js";
+import { findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import { FAILSAFE_VERSION, logVersionOf } from "../model/log-version.js";
+import type { CommandOf } from "../model/log/command.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { withAgentsOff } from "./apply-agents.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";

@@ -1,5 +1,5 @@
 /** Records a gap in the history and, unless a switch ended it or another host served, in the group's totals. */
-import { formatGapLength, type GapCommand, type GapTotals, withoutOldGaps } from "../model/gap.js";
+import { formatGapLength, type GapCommand, type GapTotals, withoutOldGaps } from "../model/agents/gap.js";
 import { lookup } from "../model/group.js";
 import { movesOf } from "../model/move.js";
 import type { GroupState, State } from "../model/state.js";

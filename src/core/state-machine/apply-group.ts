@@ -1,16 +1,16 @@
 /** An operator's all-clear for a group, and what the leader notes without acting. */
 
 import { epoch } from "../base/ids.js";
-import { blamedPart, failureText, outageText } from "../model/clients.js";
-import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
-import { REJOIN_WAITS } from "../model/data.js";
+import { REJOIN_WAITS } from "../model/database/data.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
-import { logVersionOf, REACHED_VERSION, REMOVED_GROUPS_VERSION } from "../model/log-version.js";
+import type { CommandOf } from "../model/log/command.js";
+import { logVersionOf, REACHED_VERSION, REMOVED_GROUPS_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
+import { blamedPart, failureText, outageText } from "../model/status/clients.js";
 import { epochAhead, withFaults } from "./apply-agents.js";
-import { doubtedSource } from "./apply-data.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { doubtedSource } from "./database/apply-data.js";
 import { withServiceAwaited } from "./new-checks.js";
 import { stillObserved } from "./restore.js";
 

@@ -6,10 +6,11 @@
  *
  * Invariant: of overlapping holds, the one that ends last counts. So time never ends a hold that waits for a person.
  */
-import type { CommandOf } from "../model/command.js";
+
 import { findGroup } from "../model/config.js";
 import { lookup, runningPlan, workingMode } from "../model/group.js";
 import { holdDueAtMs } from "../model/hold.js";
+import type { CommandOf } from "../model/log/command.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 

@@ -8,9 +8,6 @@
  * missing, it only lets leases be granted, which a bypassed gate needs to take effect without an interruption.
  */
 
-import type { CommandOf } from "../model/command.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
-import { lookup } from "../model/group.js";
 import {
   agentsAt,
   configuredLease,
@@ -19,8 +16,11 @@ import {
   leaseUnderDrift,
   newAgentsAt,
   widerLease,
-} from "../model/lease.js";
-import { BYPASS_VERSION, logVersionOf } from "../model/log-version.js";
+} from "../model/agents/lease.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import { lookup } from "../model/group.js";
+import type { CommandOf } from "../model/log/command.js";
+import { BYPASS_VERSION, logVersionOf } from "../model/log/log-version.js";
 import type { State, Ticket, TicketLease } from "../model/state.js";
 import { type Change, refused, withGroup } from "./change.js";
 

@@ -1,10 +1,7 @@
-/** `leave`, `left` and `leave_remark` (model/leave.ts), and what they mean for a new configuration. */
+/** `leave`, `left` and `leave_remark` (model/agents/leave.ts), and what they mean for a new configuration. */
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import { type Refusal, refuse, unknownGroupText } from "../model/admin.js";
-import type { CommandOf } from "../model/command.js";
-import { findGroup, type GroupConfig } from "../model/config.js";
-import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
-import { agentsAt } from "../model/lease.js";
+import { agentsAt } from "../model/agents/lease.js";
 import {
   anyGroup,
   awaitedAgents,
@@ -13,8 +10,11 @@ import {
   leaveOf,
   remarkOf,
   roleIn,
-} from "../model/leave.js";
-import { logVersionOf, REMOVED_GROUPS_VERSION } from "../model/log-version.js";
+} from "../model/agents/leave.js";
+import { findGroup, type GroupConfig } from "../model/config.js";
+import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
+import type { CommandOf } from "../model/log/command.js";
+import { logVersionOf, REMOVED_GROUPS_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { epochAhead, withFaults } from "./apply-agents.js";

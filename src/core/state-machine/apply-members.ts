@@ -8,11 +8,10 @@
  */
 
 import { type NodeId, nodeId } from "../base/ids.js";
-import type { Command, CommandOf } from "../model/command.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import { calledOffText, isCalledOff } from "../model/legacy-text.js";
-import { logVersionOf, MEMBER_SERVERS_VERSION } from "../model/log-version.js";
+import type { Command, CommandOf } from "../model/log/command.js";
+import { logVersionOf, MEMBER_SERVERS_VERSION } from "../model/log/log-version.js";
 import {
   diskHolder,
   type Member,
@@ -26,6 +25,7 @@ import {
   witnessConfigOf,
 } from "../model/members.js";
 import type { State, WitnessRecord } from "../model/state.js";
+import { calledOffText, isCalledOff } from "../model/status/legacy-text.js";
 import { formerVoters } from "../model/takeover.js";
 import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withVoterBack } from "./takeover.js";

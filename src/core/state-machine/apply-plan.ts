@@ -13,10 +13,10 @@
  */
 
 import type { SiteId } from "../base/ids.js";
-import type { CommandOf } from "../model/command.js";
+import { leaseAt, widerLease } from "../model/agents/lease.js";
 import { findGroup } from "../model/config.js";
-import { isUnsynced } from "../model/data.js";
-import { describeLoss } from "../model/data-text.js";
+import { isUnsynced } from "../model/database/data.js";
+import { describeLoss } from "../model/database/text.js";
 import {
   currentStep,
   isExpired,
@@ -31,7 +31,7 @@ import {
   runningPlan,
   takenFrom,
 } from "../model/group.js";
-import { leaseAt, widerLease } from "../model/lease.js";
+import type { CommandOf } from "../model/log/command.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { keepsMoves } from "../model/move.js";
 import { leavesFailedSite } from "../model/primary-checks.js";
@@ -52,9 +52,9 @@ import { hostsOff, withFormerEnded, withoutFailsafe } from "./apply-failsafe.js"
 import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { withBasis } from "./database/loss-claims.js";
 import { withFailedService, withoutFailedService } from "./failed-services.js";
 import { withTtlCountdown } from "./former-ttl.js";
-import { withBasis } from "./loss-claims.js";
 import { withMove } from "./moves.js";
 import { withTakeoverEnded } from "./takeover.js";
 

@@ -6,9 +6,9 @@
  * index, so an answer can never apply to a different proposal from the one that the operator read.
  */
 
-import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { isExpired, isSameSwitch, lookup, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
+import type { CommandOf } from "../model/log/command.js";
 import type { GroupState, Proposal, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 

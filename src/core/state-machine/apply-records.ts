@@ -2,9 +2,9 @@
  * `records_begin` and `records_finish`, and which records a new configuration makes outdated (model/records.ts).
  */
 import type { Epoch } from "../base/ids.js";
-import type { CommandOf } from "../model/command.js";
 import type { GroupConfig } from "../model/config.js";
 import { grantEpoch, lookup } from "../model/group.js";
+import type { CommandOf } from "../model/log/command.js";
 import { externalZonesOf, FORMER_RECORDS_MAX, siteToUpdate } from "../model/records.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";

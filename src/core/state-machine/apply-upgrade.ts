@@ -4,8 +4,8 @@
  * The command lists the members that were asked: one that joined in between has not said what it can read.
  */
 
-import type { CommandOf } from "../model/command.js";
-import { logVersionOf } from "../model/log-version.js";
+import type { CommandOf } from "../model/log/command.js";
+import { logVersionOf } from "../model/log/log-version.js";
 import type { State } from "../model/state.js";
 import { withFirstFailsafe } from "./apply-failsafe.js";
 import { memberLabel } from "./apply-members.js";

@@ -6,14 +6,14 @@
  * a witness falling silent or returning.
  */
 
-import type { CommandOf } from "../model/command.js";
+import { allWatched } from "../model/agents/lease.js";
 import type { ClusterConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import { allWatched } from "../model/lease.js";
-import { logVersionOf, WAS_DOWN_VERSION } from "../model/log-version.js";
+import type { CommandOf } from "../model/log/command.js";
+import { logVersionOf, WAS_DOWN_VERSION } from "../model/log/log-version.js";
 import { isSameOpinion, type Observation } from "../model/observation.js";
-import { isSamePreflight, type Preflight } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
+import { isSamePreflight, type Preflight } from "../model/status/readiness.js";
 import { type AuditEvent, auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withoutExcused } from "./failed-services.js";
 import { withoutPassed } from "./new-checks.js";

@@ -11,14 +11,13 @@
  */
 
 import type { LogIndex, Term } from "../base/ids.js";
-import type { Command, Envelope } from "../model/command.js";
-import { envelopeError } from "../model/command-shape.js";
+import type { Command, Envelope } from "../model/log/command.js";
+import { envelopeError } from "../model/log/command-shape.js";
 import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "../model/state.js";
 import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { agentFaults, agentHost, retire } from "./apply-agents.js";
 import { configure } from "./apply-config.js";
-import { changeData } from "./apply-data.js";
 import { endFailsafe, hostsOff, panel } from "./apply-failsafe.js";
 import { gap } from "./apply-gap.js";
 import { clients, note, readiness, resume, serving } from "./apply-group.js";
@@ -35,7 +34,8 @@ import { upgrade } from "./apply-upgrade.js";
 import { observe, stale } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { configAdopt } from "./config-versions.js";
-import { compared, resumed } from "./loss-claims.js";
+import { changeData } from "./database/apply-data.js";
+import { compared, resumed } from "./database/loss-claims.js";
 import { withNotices } from "./notices.js";
 import { freshSessions, outcomeOf, recall, refusedOutcome, remember } from "./sessions.js";
 

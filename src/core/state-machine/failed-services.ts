@@ -4,8 +4,8 @@
  * down, that explains the failure, and its return is the sign of repair.
  */
 import type { SiteId } from "../base/ids.js";
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
 import { findGroup, type GroupConfig, majority, type TargetKey, targetKey } from "../model/config.js";
-import { agentsAt, agentTarget } from "../model/lease.js";
 import type { EvidenceKind } from "../model/observation.js";
 import { isServiceExpected, primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, State } from "../model/state.js";

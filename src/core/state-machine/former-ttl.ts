@@ -1,8 +1,8 @@
 /** Remembers a TTL that was lowered, because it prolongs the outage of a move that follows soon. */
 import { type ClusterConfig, cacheSeconds, findGroup, type GroupConfig } from "../model/config.js";
-import { logVersionOf, OUTAGE_VERSION } from "../model/log-version.js";
-import { formerTtlLeftMs } from "../model/move-outage.js";
+import { logVersionOf, OUTAGE_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
+import { formerTtlLeftMs } from "../model/status/move-outage.js";
 
 /** The group under the configuration `config`, which replaces that of `state`. */
 export function withFormerTtl(

@@ -5,8 +5,6 @@
  * Invariant: one message never both opens and resolves an incident, so its requests may arrive in any order.
  */
 
-import type { ConditionCode } from "../model/condition.js";
-import { diagnoseRecorded } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
 import {
   ALL_EVENTS,
@@ -21,6 +19,8 @@ import {
   wantsGroup,
 } from "../model/notify.js";
 import type { State } from "../model/state.js";
+import type { ConditionCode } from "../model/status/condition.js";
+import { diagnoseRecorded } from "../model/status/diagnose.js";
 import { formerVoters } from "../model/takeover.js";
 import { calmAtMs } from "./flapping.js";
 

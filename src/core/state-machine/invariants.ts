@@ -7,11 +7,11 @@
  */
 
 import { assert } from "../base/assert.js";
-import { removedHolders } from "../model/agent-faults.js";
-import type { Command } from "../model/command.js";
+import { removedHolders } from "../model/agents/agent-faults.js";
+import { compareVersions, failsafeOf } from "../model/agents/failsafe.js";
 import { findGroup } from "../model/config.js";
-import { compareVersions, failsafeOf } from "../model/failsafe.js";
 import { lookup, runningPlan } from "../model/group.js";
+import type { Command } from "../model/log/command.js";
 import { votersOf } from "../model/members.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 

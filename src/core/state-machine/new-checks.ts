@@ -14,7 +14,7 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
-import { logVersionOf, NEW_CHECKS_VERSION } from "../model/log-version.js";
+import { logVersionOf, NEW_CHECKS_VERSION } from "../model/log/log-version.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, auditEvent } from "./change.js";

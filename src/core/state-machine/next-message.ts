@@ -5,8 +5,8 @@
  * another message or would hide a leave, and always to a pager, where each incident is a request that can fail. The
  * end of an outage goes with the critical ones, unless its group flaps.
  */
-import { anyGroup } from "../model/leave.js";
-import { logVersionOf, PAGING_VERSION, PROMPT_SERVED_VERSION } from "../model/log-version.js";
+import { anyGroup } from "../model/agents/leave.js";
+import { logVersionOf, PAGING_VERSION, PROMPT_SERVED_VERSION } from "../model/log/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,

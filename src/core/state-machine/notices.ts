@@ -6,13 +6,11 @@
  */
 
 import { abridged } from "../base/abridged.js";
-import { type AgentFault, isCriticalFault } from "../model/agent-faults.js";
-import type { Command } from "../model/command.js";
+import { type AgentFault, isCriticalFault } from "../model/agents/agent-faults.js";
+import { anyGroup } from "../model/agents/leave.js";
 import { findGroup } from "../model/config.js";
-import { BLOCKED } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
-import { anyGroup } from "../model/leave.js";
-import { isDrill } from "../model/legacy-text.js";
+import type { Command } from "../model/log/command.js";
 import {
   CIRCUMSTANCES_VERSION,
   logVersionOf,
@@ -20,7 +18,7 @@ import {
   PAGING_VERSION,
   PRIMARY_UNKNOWN_VERSION,
   PROMPT_SERVED_VERSION,
-} from "../model/log-version.js";
+} from "../model/log/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
@@ -42,8 +40,10 @@ import {
   wantsClientEvents,
   wantsGroup,
 } from "../model/notify.js";
-import { PRIMARY_UNKNOWN } from "../model/readiness.js";
 import type { State } from "../model/state.js";
+import { BLOCKED } from "../model/status/diagnose.js";
+import { isDrill } from "../model/status/legacy-text.js";
+import { PRIMARY_UNKNOWN } from "../model/status/readiness.js";
 import { formerVoters, isBeingTakenOver } from "../model/takeover.js";
 import { faultText, newFaults } from "./apply-agents.js";
 import type { AuditEvent, Stamp } from "./change.js";

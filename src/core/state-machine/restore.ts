@@ -26,7 +26,7 @@ import {
 } from "../base/ids.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
 import { isLeased, rollbackOwed, runningPlan } from "../model/group.js";
-import { FAILSAFE_VERSION, logVersionOf, RESTORED_OBSERVED_VERSION } from "../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf, RESTORED_OBSERVED_VERSION } from "../model/log/log-version.js";
 import type { Member } from "../model/members.js";
 import {
   type AuditRecord,
@@ -38,10 +38,10 @@ import {
   type WitnessRecord,
 } from "../model/state.js";
 import { restoredHosts } from "./apply-agents.js";
-import { doubtedSource } from "./apply-data.js";
 import { withRestoredFailsafe } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { type AuditEvent, auditEvent } from "./change.js";
+import { doubtedSource } from "./database/apply-data.js";
 import { withMove } from "./moves.js";
 
 /** The default number of epochs that every group skips. */

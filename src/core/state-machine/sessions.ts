@@ -15,7 +15,7 @@
  */
 import type { LogIndex } from "../base/ids.js";
 import type { RefusalCode } from "../model/code.js";
-import { type Command, isMemberCommand } from "../model/command.js";
+import { type Command, isMemberCommand } from "../model/log/command.js";
 import type { AuditRecord, SessionKey, SessionRecord, WriteOutcome } from "../model/state.js";
 
 /** The maximum number of sessions; beyond it, the one that wrote least recently is evicted. */

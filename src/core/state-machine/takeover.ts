@@ -1,10 +1,10 @@
 /** The first state after a takeover (model/takeover.ts), and how groups and witnesses return to normal from it. */
 
 import { logIndex, type NodeId, nodeId, type SiteId, type Term, term, type WitnessId } from "../base/ids.js";
-import { type AgentFault, straysOf } from "../model/agent-faults.js";
+import { type AgentFault, straysOf } from "../model/agents/agent-faults.js";
 import { type ClusterConfig, findGroup, type WitnessConfig } from "../model/config.js";
 import { lookup, workingMode } from "../model/group.js";
-import { logVersionOf, RESTORED_OBSERVED_VERSION, TAKEOVER_VERSION } from "../model/log-version.js";
+import { logVersionOf, RESTORED_OBSERVED_VERSION, TAKEOVER_VERSION } from "../model/log/log-version.js";
 import { type Member, memberOf, witnessConfigOf } from "../model/members.js";
 import type { GroupState, State } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";

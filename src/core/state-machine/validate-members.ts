@@ -16,7 +16,7 @@ import {
   refuse,
 } from "../model/admin.js";
 import type { WitnessConfig } from "../model/config.js";
-import { logVersionOf } from "../model/log-version.js";
+import { logVersionOf } from "../model/log/log-version.js";
 import {
   type Member,
   type MemberCommand,

@@ -8,7 +8,7 @@
 
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
-import type { AgentReply, AgentReport } from "../model/agent.js";
+import type { AgentReply, AgentReport } from "../model/agents/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
 import type { ConfigMessage } from "../model/config-change.js";
 import type { BeatAge } from "../model/heartbeat.js";
@@ -24,9 +24,9 @@ import type {
   ReceiverConfig,
 } from "../model/notify.js";
 import type { Discovery, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
-import type { PreflightResult } from "../model/readiness.js";
 import type { FormerRecords } from "../model/records.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
+import type { PreflightResult } from "../model/status/readiness.js";
 import type { TakeoverMessage } from "../model/takeover.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
 import type { BootstrapMessage } from "./members/bootstrap.js";

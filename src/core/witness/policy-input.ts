@@ -1,11 +1,11 @@
 /** Builds a group's policy input, and the log command for the policy's decision. */
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { evaluateGroup } from "../health/health.js";
-import type { Command, DecideCommand } from "../model/command.js";
+import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
-import type { LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
-import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
+import type { Command, DecideCommand } from "../model/log/command.js";
+import { DOWN_SITE_VERSION, logVersionOf } from "../model/log/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { rollbackSteps, stepsOf } from "../plan/plan.js";

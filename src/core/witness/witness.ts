@@ -11,14 +11,14 @@ import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js
 import { decodeUtf8 } from "../base/utf8.js";
 import { atOnce, type Work } from "../base/work.js";
 import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
-import type { AgentReport } from "../model/agent.js";
+import type { AgentReport } from "../model/agents/agent.js";
+import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
-import type { LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
-import { FAILSAFE_VERSION } from "../model/log-version.js";
+import { FAILSAFE_VERSION } from "../model/log/log-version.js";
 import type { State } from "../model/state.js";
-import { NO_GROUPS } from "../model/status-filter.js";
+import { NO_GROUPS } from "../model/status/status-filter.js";
 import type { PolicyInput } from "../policy/policy.js";
 import type { ReadState } from "../raft/types.js";
 import { Alerts } from "./alerts/alerts.js";

@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type AdminRequest, type Refusal, refuse } from "../../core/model/admin.js";
 import { isSafeToRetry, type RefusalCode } from "../../core/model/code.js";
-import { reworded } from "../../core/model/legacy-text.js";
+import { reworded } from "../../core/model/status/legacy-text.js";
 import {
   DASHBOARD_BODY_BYTES,
   DASHBOARD_STREAMS_MAX,

@@ -3,17 +3,17 @@
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
-import { PART_CHECKS } from "../../core/model/clients.js";
-import { type ConditionCode, findCondition } from "../../core/model/condition.js";
-import { describeChoices } from "../../core/model/data-text.js";
-import { diagnose, primaryOf } from "../../core/model/diagnose.js";
-import { PRIMARY_SILENT } from "../../core/model/failsafe.js";
-import type { AgentFailsafe, PromiseStatus } from "../../core/model/failsafe-status.js";
+import { PRIMARY_SILENT } from "../../core/model/agents/failsafe.js";
+import type { AgentFailsafe, PromiseStatus } from "../../core/model/agents/failsafe-status.js";
+import { agentTarget } from "../../core/model/agents/lease.js";
+import { describeChoices } from "../../core/model/database/text.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
-import { agentTarget } from "../../core/model/lease.js";
-import { withoutPlan } from "../../core/model/legacy-text.js";
 import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
 import type { AuditRecord, Plan } from "../../core/model/state.js";
+import { PART_CHECKS } from "../../core/model/status/clients.js";
+import { type ConditionCode, findCondition } from "../../core/model/status/condition.js";
+import { diagnose, primaryOf } from "../../core/model/status/diagnose.js";
+import { withoutPlan } from "../../core/model/status/legacy-text.js";
 import { awaitedStop } from "../../core/policy/plan-status.js";
 import { withoutDataReasons } from "../../text/data.js";
 import { groupFindings } from "../../text/findings.js";

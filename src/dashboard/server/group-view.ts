@@ -1,15 +1,15 @@
 /** The page of one group: what happens, where clients are sent, why, what each witness sees, and its past. Pure. */
 
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
-import { INTERRUPTING } from "../../core/model/clients.js";
+import type { AgentFailsafe, FailsafeStatus } from "../../core/model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
-import { primaryOf } from "../../core/model/diagnose.js";
-import type { AgentFailsafe, FailsafeStatus } from "../../core/model/failsafe-status.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
-import { withoutHoldReason } from "../../core/model/legacy-text.js";
 import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import type { GroupState, State } from "../../core/model/state.js";
+import { INTERRUPTING } from "../../core/model/status/clients.js";
+import { primaryOf } from "../../core/model/status/diagnose.js";
+import { withoutHoldReason } from "../../core/model/status/legacy-text.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { policyStatus } from "../../core/policy/policy.js";
 import { resume } from "../../core/state-machine/apply-group.js";

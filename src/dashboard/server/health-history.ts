@@ -6,6 +6,7 @@
  */
 import { logIndex, type SiteId, siteId } from "../../core/base/ids.js";
 import { evaluateGroup, evaluateSite, evaluateTarget } from "../../core/health/verdict.js";
+import { agentTarget } from "../../core/model/agents/lease.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -14,8 +15,6 @@ import {
   targetKey,
 } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
-import { agentTarget } from "../../core/model/lease.js";
-import { readObservation, readWitnessChange } from "../../core/model/legacy-text.js";
 import { movesOf } from "../../core/model/move.js";
 import type { Opinion } from "../../core/model/observation.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
@@ -27,6 +26,7 @@ import {
   type State,
   type WitnessRecord,
 } from "../../core/model/state.js";
+import { readObservation, readWitnessChange } from "../../core/model/status/legacy-text.js";
 import type { Sighting } from "./view.js";
 
 /** Only the newest changes are replayed. */

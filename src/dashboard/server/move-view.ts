@@ -1,10 +1,10 @@
 /** The account of one move: who saw what, what was done, and how long clients were without service. Pure. */
 
 import type { GroupConfig } from "../../core/model/config.js";
-import { describeLoss } from "../../core/model/data-text.js";
+import { describeLoss } from "../../core/model/database/text.js";
 import { hasActed, type Move, movesOf, readMove } from "../../core/model/move.js";
-import { describeOutage } from "../../core/model/move-outage.js";
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
+import { describeOutage } from "../../core/model/status/move-outage.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { briefLoss } from "../../text/data.js";
 import { listed, span } from "../../text/words.js";

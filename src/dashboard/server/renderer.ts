@@ -2,8 +2,8 @@
 import { memoize } from "../../core/base/memoize.js";
 import { unknownGroupText } from "../../core/model/admin.js";
 import { lookup } from "../../core/model/group.js";
-import { reworded } from "../../core/model/legacy-text.js";
 import type { State } from "../../core/model/state.js";
+import { reworded } from "../../core/model/status/legacy-text.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { explain, reportOf } from "../../core/witness/status/report.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";

@@ -3,7 +3,7 @@
  * re-evaluated only when one of its inputs has changed, and periodically for changes caused by time alone.
  */
 import type { GroupReport } from "../../core/model/admin.js";
-import type { AgentFailsafe } from "../../core/model/failsafe-status.js";
+import type { AgentFailsafe } from "../../core/model/agents/failsafe-status.js";
 import type { State } from "../../core/model/state.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
 import { areSame } from "./thread-copy.js";

@@ -4,7 +4,7 @@
  */
 import { memoize } from "../../core/base/memoize.js";
 import { lookup } from "../../core/model/group.js";
-import { isObject } from "../../core/model/shape.js";
+import { isObject } from "../../core/model/log/shape.js";
 
 /** Maximum number of members in one change. */
 export const MEMBERS_MAX = 16;

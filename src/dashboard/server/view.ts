@@ -6,8 +6,8 @@
  */
 import type { Role } from "../../core/model/access.js";
 import type { Opinion } from "../../core/model/observation.js";
-import type { Readiness } from "../../core/model/readiness.js";
 import type { AuditRecord, SessionKey } from "../../core/model/state.js";
+import type { Readiness } from "../../core/model/status/readiness.js";
 
 /** One message. The first has every part; later ones have those that changed, and null for those that are gone. */
 export interface Frame {

@@ -11,7 +11,7 @@ import {
 } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { withDeadline } from "../../io/deadline.js";
 import { countRefused } from "../../io/listener/refusals.js";

@@ -7,7 +7,7 @@
 
 import type { ClusterConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
-import { isObject } from "../../core/model/shape.js";
+import { isObject } from "../../core/model/log/shape.js";
 import { NOTIFIER_SPECS } from "../../kinds/notifiers/specs.js";
 import { ROUTE_SPECS } from "../../kinds/routes/specs.js";
 

@@ -13,7 +13,6 @@
 
 import { setMaxListeners } from "node:events";
 import type { LookupFunction } from "node:net";
-import { isClientKey } from "../../core/model/clients.js";
 import {
   type CombinedProbe,
   groupOfTarget,
@@ -21,6 +20,7 @@ import {
   type TargetKey,
 } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
+import { isClientKey } from "../../core/model/status/clients.js";
 import { oneLine } from "../../io/log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
 import { type KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";

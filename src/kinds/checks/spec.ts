@@ -1,5 +1,5 @@
 /** What the core needs to know about a kind of check. */
-import { flag, list, optional, orNull, pair, shape, since, text } from "../../core/model/shape.js";
+import { flag, list, optional, orNull, pair, shape, since, text } from "../../core/model/log/shape.js";
 import { type NeededSecret, type SecretRef, type Spec, secretRef } from "../spec.js";
 
 export interface CheckSpec<C> extends Spec<C> {

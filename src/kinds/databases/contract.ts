@@ -1,10 +1,10 @@
 /** The interface between the agent and a kind of database on its host. */
-import type { DataJob } from "../../core/agent/data-job.js";
+import type { DataJob } from "../../core/agent/database/job.js";
 import type { SiteId } from "../../core/base/ids.js";
-import type { DataFacts } from "../../core/model/data.js";
-import type { DataHistory } from "../../core/model/data-history.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import type { DataFacts } from "../../core/model/database/data.js";
+import type { DataHistory } from "../../core/model/database/history.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 
 /** The settings that every kind has. */
 export interface ServerConfig {

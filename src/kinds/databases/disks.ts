@@ -1,6 +1,6 @@
 /** Whether the file systems under a database have room for it. Nothing here rejects. */
 import { readFile, realpath, stat, statfs } from "node:fs/promises";
-import { cutFaultText, type HostFault } from "../../core/model/readiness.js";
+import { cutFaultText, type HostFault } from "../../core/model/status/readiness.js";
 import { DataDirectory } from "./directory.js";
 import { run } from "./programs.js";
 

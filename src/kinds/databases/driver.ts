@@ -1,7 +1,7 @@
 /** What all kinds share: readings that answer in time, and jobs that end with an outcome. */
-import type { DataJob } from "../../core/agent/data-job.js";
-import type { DataFacts, Diverged } from "../../core/model/data.js";
-import type { Branch, DataHistory } from "../../core/model/data-history.js";
+import type { DataJob } from "../../core/agent/database/job.js";
+import type { DataFacts, Diverged } from "../../core/model/database/data.js";
+import type { Branch, DataHistory } from "../../core/model/database/history.js";
 import { withDeadline } from "../../io/deadline.js";
 import { oneLine } from "../../io/log/printable.js";
 import { done, failed, outcomeOf, unknown } from "../../io/outcome.js";

@@ -10,7 +10,7 @@ export function otherSites({ hosts }: ServerConfig, place: DatabasePlace): SiteI
     .filter((site) => site !== place.site);
 }
 
-export function addressOf({ hosts }: ServerConfig, site: SiteId): HostPort {
+export function addressOf({ hosts }: Pick<ServerConfig, "hosts">, site: SiteId): HostPort {
   const address = splitHostPort(hosts[site] ?? "");
   if (typeof address !== "string") return address;
   throw new DatabaseError(

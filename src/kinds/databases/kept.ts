@@ -1,8 +1,8 @@
 /** What rejoins have set aside. Neither the agent nor a purge deletes it. Nothing is kept that would fill a disk. */
 import { mkdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { DISCARD_MAX, type Diverged } from "../../core/model/data.js";
-import { describeWaiting } from "../../core/model/data-text.js";
+import { DISCARD_MAX, type Diverged } from "../../core/model/database/data.js";
+import { describeWaiting } from "../../core/model/database/text.js";
 import { exists, replaceFile } from "../../io/files.js";
 import { findPaths } from "../../io/wildcards.js";
 import type { DatabasePlace, Rejoin } from "./contract.js";

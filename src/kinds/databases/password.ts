@@ -1,5 +1,5 @@
 /** Warns of a `secretFile` whose password looks like a mistake, for every kind that has one. */
-import type { HostFault } from "../../core/model/readiness.js";
+import type { HostFault } from "../../core/model/status/readiness.js";
 import { resolveSecret } from "../../io/secrets/secret.js";
 import type { DatabaseConfig } from "./drivers.js";
 

@@ -1,6 +1,5 @@
 /** A notification as text and as JSON, the same for every channel. docs/reference/events.md shows it. */
 import { abridged } from "../../core/base/abridged.js";
-import { afterMove, namesCommand, reworded } from "../../core/model/legacy-text.js";
 import {
   ALL_EVENTS,
   type Alarm,
@@ -19,6 +18,7 @@ import {
   severityOf,
   severityOfNotice,
 } from "../../core/model/notify.js";
+import { afterMove, namesCommand, reworded } from "../../core/model/status/legacy-text.js";
 import { oneLine } from "../../io/log/printable.js";
 import { byImportance, clauseOf, inCluster, titleOf } from "./title.js";
 

@@ -1,7 +1,6 @@
 /** The subject of a message: its one most important piece of news, in names and fixed words only. */
 import { shortened } from "../../core/base/shortened.js";
-import { REJOIN_WAITS } from "../../core/model/data.js";
-import { isNoLongerChecked } from "../../core/model/legacy-text.js";
+import { REJOIN_WAITS } from "../../core/model/database/data.js";
 import {
   ALL_EVENTS,
   type Digest,
@@ -11,6 +10,7 @@ import {
   rankOf,
 } from "../../core/model/notify.js";
 import type { PlanKind } from "../../core/model/state.js";
+import { isNoLongerChecked } from "../../core/model/status/legacy-text.js";
 import { oneLine } from "../../io/log/printable.js";
 
 /** Maximum number of names in a title, and of characters. */

@@ -2,9 +2,9 @@
 
 import type { Epoch, SiteId } from "../../core/base/ids.js";
 import type { ClusterConfig, GroupConfig, GroupSite } from "../../core/model/config.js";
-import type { Fault } from "../../core/model/readiness.js";
 import type { FormerRecords } from "../../core/model/records.js";
 import type { Routed } from "../../core/model/state.js";
+import type { Fault } from "../../core/model/status/readiness.js";
 import { DnsFormatError } from "../../io/dns/error.js";
 import { DriverError } from "../../io/driver-error.js";
 import { ProviderError } from "../../io/http/error.js";

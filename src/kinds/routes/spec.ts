@@ -1,5 +1,5 @@
 /** What the core needs to know about a kind of route. */
-import { amount, count, optional, orNull, positive, shape, since } from "../../core/model/shape.js";
+import { amount, count, optional, orNull, positive, shape, since } from "../../core/model/log/shape.js";
 import type { NeededSecret, Spec } from "../spec.js";
 
 export interface RouteSpec<R> extends Spec<R> {

@@ -1,7 +1,7 @@
 /** A group's databases, as messages in proto/pointsman/v1/admin.proto. */
 import { siteId } from "../../core/base/ids.js";
 import type { DataReport } from "../../core/model/admin.js";
-import type { DataLoss, Diverged, SiteData } from "../../core/model/data.js";
+import type { DataLoss, Diverged, SiteData } from "../../core/model/database/data.js";
 import {
   branded,
   count,

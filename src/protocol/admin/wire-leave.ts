@@ -1,6 +1,12 @@
 /** `pointsman leave`, as messages in proto/pointsman/v1/admin.proto. */
 import { siteId } from "../../core/base/ids.js";
-import type { HostLeavePlan, Leave, LeaveRemark, LeaveRole, LeavingGroup } from "../../core/model/leave.js";
+import type {
+  HostLeavePlan,
+  Leave,
+  LeaveRemark,
+  LeaveRole,
+  LeavingGroup,
+} from "../../core/model/agents/leave.js";
 import {
   branded,
   type Codec,

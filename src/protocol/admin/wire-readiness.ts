@@ -1,9 +1,14 @@
 /** A group's readiness, failsafe and client check, as messages in proto/pointsman/v1/admin.proto. */
 
 import { siteId, witnessId } from "../../core/base/ids.js";
-import type { ClientMeasurement, ClientOutage, ClientStatus } from "../../core/model/clients.js";
-import type { FailsafeStatus, PromiseStatus } from "../../core/model/failsafe-status.js";
-import { type Obstacle, type Outage, READINESS_STATES, type Readiness } from "../../core/model/readiness.js";
+import type { FailsafeStatus, PromiseStatus } from "../../core/model/agents/failsafe-status.js";
+import type { ClientMeasurement, ClientOutage, ClientStatus } from "../../core/model/status/clients.js";
+import {
+  type Obstacle,
+  type Outage,
+  READINESS_STATES,
+  type Readiness,
+} from "../../core/model/status/readiness.js";
 import {
   branded,
   type Codec,

@@ -17,11 +17,10 @@ import type {
   StatusSelection,
   WithheldMove,
 } from "../../core/model/admin.js";
-import type { GapSeries, GapTotals } from "../../core/model/gap.js";
+import type { GapSeries, GapTotals } from "../../core/model/agents/gap.js";
 import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
-import type { MoveOutage } from "../../core/model/move-outage.js";
 import type { Evidence, OwnProbe, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type { OutdatedRecords } from "../../core/model/records.js";
 import type {
@@ -38,6 +37,7 @@ import type {
   UngatedAgents,
   WitnessRecord,
 } from "../../core/model/state.js";
+import type { MoveOutage } from "../../core/model/status/move-outage.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
   branded,

@@ -6,9 +6,9 @@
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { Invitation, Token } from "../../core/model/access.js";
 import type { ConfigWrite, WriteRequest } from "../../core/model/admin.js";
+import type { LeavingGroup } from "../../core/model/agents/leave.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
 import { HOLD_FOR_MAX_MS } from "../../core/model/hold.js";
-import type { LeavingGroup } from "../../core/model/leave.js";
 import {
   branded,
   type Codec,

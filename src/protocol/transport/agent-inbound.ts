@@ -12,8 +12,8 @@
  * messages to other agents are dropped. Invariant: memory is bounded by the number of configured or connected agents.
  */
 import { randomInt } from "node:crypto";
-import type { AgentReply, AgentReport } from "../../core/model/agent.js";
-import type { FailsafeMessage } from "../../core/model/failsafe.js";
+import type { AgentReply, AgentReport } from "../../core/model/agents/agent.js";
+import type { FailsafeMessage } from "../../core/model/agents/failsafe.js";
 import type { State } from "../../core/model/state.js";
 import { AGENT_MESSAGE_RATE, UNLISTED_AGENTS_MAX } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";

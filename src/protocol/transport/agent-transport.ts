@@ -9,8 +9,8 @@
 
 import { performance } from "node:perf_hooks";
 import type { WitnessId } from "../../core/base/ids.js";
-import type { AgentReply, AgentReport } from "../../core/model/agent.js";
-import type { FailsafeMessage } from "../../core/model/failsafe.js";
+import type { AgentReply, AgentReport } from "../../core/model/agents/agent.js";
+import type { FailsafeMessage } from "../../core/model/agents/failsafe.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
 import { FRAME_BYTES_MAX } from "../../io/limits/peers.js";
 import type { StructuredLog } from "../../io/log/levels.js";

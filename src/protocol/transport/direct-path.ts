@@ -5,7 +5,7 @@
  * Invariant: lease requests leave, and promises arrive, only over connections that this agent has dialled. So an
  * agent's key alone, which cannot be revoked here, is not enough to promise in its name: that also takes its address.
  */
-import type { FailsafeMessage } from "../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../core/model/agents/failsafe.js";
 import { DIRECT_FRAME_BYTES_MAX } from "../../io/limits/peers.js";
 import { type HostPort, splitHostPort } from "../../io/net/host-port.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";

@@ -5,7 +5,7 @@
  * accepted, and only in the name that the stream's hello and certificate give; a port that cannot be bound is retried,
  * and never stops the agent.
  */
-import type { FailsafeMessage } from "../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../core/model/agents/failsafe.js";
 import { AGENT_MESSAGE_RATE, DIRECT_FRAME_BYTES_MAX } from "../../io/limits/peers.js";
 import { DIRECT_CONNECTIONS_MAX, DIRECT_STREAMS_MAX } from "../../io/limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";

@@ -2,13 +2,13 @@
  * Converts a state to and from a sequence of chunks, incrementally, so that neither side holds the whole encoding or
  * blocks for long.
  *
- * The byte stream consists of the state's parts (core/model/snapshot.ts), each prefixed with its length. Equal states
- * give equal streams, so a transfer can resume midway by encoding again from the start. Each chunk has a checksum
- * (CRC-32C), and the last chunk carries a digest (SHA-256) of the whole stream.
+ * The byte stream consists of the state's parts (core/model/log/snapshot.ts), each prefixed with its length. Equal
+ * states give equal streams, so a transfer can resume midway by encoding again from the start. Each chunk has a
+ * checksum (CRC-32C), and the last chunk carries a digest (SHA-256) of the whole stream.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "../../core/base/crc32c.js";
-import { encodeState, StateDecoder } from "../../core/model/snapshot.js";
+import { encodeState, StateDecoder } from "../../core/model/log/snapshot.js";
 import type { State } from "../../core/model/state.js";
 import type { SnapshotChunk } from "./wire/snapshot.js";
 

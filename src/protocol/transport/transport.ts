@@ -14,8 +14,8 @@
 
 import { performance } from "node:perf_hooks";
 import { isCount, type LogIndex, type WitnessId } from "../../core/base/ids.js";
-import type { AgentReply, AgentReport } from "../../core/model/agent.js";
-import { LOG_VERSION } from "../../core/model/log-version.js";
+import type { AgentReply, AgentReport } from "../../core/model/agents/agent.js";
+import { LOG_VERSION } from "../../core/model/log/log-version.js";
 import type { PeerAddress, PeerMessage } from "../../core/witness/contract.js";
 import { everyBeat } from "../../io/aligned-timers.js";
 import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../../io/limits/peers.js";

@@ -11,7 +11,7 @@ import type { ServerWritableStream } from "@grpc/grpc-js";
 import { crc32c } from "../../core/base/crc32c.js";
 import type { Work } from "../../core/base/work.js";
 import { type AdminResponse, refuse } from "../../core/model/admin.js";
-import { encodeState } from "../../core/model/snapshot.js";
+import { encodeState } from "../../core/model/log/snapshot.js";
 import type { State } from "../../core/model/state.js";
 import { reads } from "../../io/slices.js";
 import { toGrpcStatus } from "../../protocol/admin/grpc-status.js";

@@ -25,7 +25,7 @@ import {
 } from "../../core/model/admin.js";
 import type { NotifyTestReport } from "../../core/model/notify.js";
 import type { AuditRecord, State } from "../../core/model/state.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
   CALL_TIMEOUT_MS,

@@ -1,12 +1,12 @@
 /** The preview of `pointsman leave`. Any witness can give it, because every agent is connected to all of them. */
 import { type AdminRequest, type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
+import { siteInGroup } from "../../core/model/agents/lease.js";
+import { anyGroup, type HostLeavePlan, leaveOf, roleIn } from "../../core/model/agents/leave.js";
 import { type ClusterConfig, findGroup } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
-import { siteInGroup } from "../../core/model/lease.js";
-import { anyGroup, type HostLeavePlan, leaveOf, roleIn } from "../../core/model/leave.js";
-import { LEAVE_VERSION, logVersionOf } from "../../core/model/log-version.js";
+import { LEAVE_VERSION, logVersionOf } from "../../core/model/log/log-version.js";
 import type { State } from "../../core/model/state.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import { setOf } from "../../core/model/together.js";
 import { leaveRefusal } from "../../core/state-machine/apply-leave.js";
 import { unknownGroup } from "../../core/witness/requests/validate-write.js";

@@ -6,12 +6,12 @@
  */
 import { NO_ACCESS, type Revocation, type Token } from "../../core/model/access.js";
 import { type AdminRequest, type AdminResponse, refuse } from "../../core/model/admin.js";
+import { agentsAt } from "../../core/model/agents/lease.js";
 import { allTargets } from "../../core/model/config.js";
 import { isTokenOfBeat } from "../../core/model/heartbeat.js";
-import { agentsAt } from "../../core/model/lease.js";
 import { balancerAgentsOf } from "../../core/model/route.js";
 import type { State } from "../../core/model/state.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import type { Identity } from "../../io/tls/verify.js";
 import { type AdminBackend, answerOf } from "./calls.js";
 

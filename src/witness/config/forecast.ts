@@ -6,8 +6,9 @@
 
 import type { SiteId } from "../../core/base/ids.js";
 import type { PolicyStatus } from "../../core/model/admin.js";
+import { leaseAt, watchedOf } from "../../core/model/agents/lease.js";
 import { type ClusterConfig, findGroup, type GroupConfig, type TargetKey } from "../../core/model/config.js";
-import { DATA_TARGET } from "../../core/model/data.js";
+import { DATA_TARGET } from "../../core/model/database/data.js";
 import {
   grantEpoch,
   keepsServingSite,
@@ -17,7 +18,6 @@ import {
   type Switch,
   workingMode,
 } from "../../core/model/group.js";
-import { leaseAt, watchedOf } from "../../core/model/lease.js";
 import type { Discovery, Opinion } from "../../core/model/observation.js";
 import { primaryChecks } from "../../core/model/primary-checks.js";
 import { externalZonesOf } from "../../core/model/records.js";

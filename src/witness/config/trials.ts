@@ -8,7 +8,11 @@ import type { Refusal } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import type { TrialAnswer, TrialFinding, TrialRequest } from "../../core/model/config-change.js";
 import { lookup } from "../../core/model/group.js";
-import { CONFIG_CHANGES_VERSION, logVersionOf, NOTIFY_TESTS_VERSION } from "../../core/model/log-version.js";
+import {
+  CONFIG_CHANGES_VERSION,
+  logVersionOf,
+  NOTIFY_TESTS_VERSION,
+} from "../../core/model/log/log-version.js";
 import type { NotifyTestReport } from "../../core/model/notify.js";
 import type { State } from "../../core/model/state.js";
 import { TRIAL_MS_MAX, TRIALS_MAX } from "../../io/limits/peers.js";

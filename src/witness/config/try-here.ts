@@ -6,7 +6,6 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { isSame, isSameGroup } from "../../config/difference.js";
 import { singleProbes } from "../../config/single-probes.js";
-import { clientKey } from "../../core/model/clients.js";
 import {
   allTargets,
   type ClusterConfig,
@@ -19,6 +18,7 @@ import { lookup, runningPlan } from "../../core/model/group.js";
 import { secretsOfChannel } from "../../core/model/notify.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
+import { clientKey } from "../../core/model/status/clients.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
 import { isSettled } from "../../core/witness/views/preflights.js";
 import { usesIn } from "../../io/allow/uses.js";

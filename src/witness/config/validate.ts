@@ -1,10 +1,10 @@
 /** Reasons to refuse a new configuration, beyond the core's own: trial findings, interruptions, needed restarts. */
 
 import { type Difference, isSame, summarize } from "../../config/difference.js";
-import { clientKey } from "../../core/model/clients.js";
 import { allTargets, type ClusterConfig, isRequiredOfPrimary, majority } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
+import { clientKey } from "../../core/model/status/clients.js";
 import type { ConfigTrial, ServiceEffect, TrialItem } from "../../protocol/admin/wire-config.js";
 import type { Started } from "./own-settings.js";
 import type { TrialResults } from "./trials.js";

@@ -2,7 +2,7 @@
 import type { WitnessId } from "../../core/base/ids.js";
 import type { VersionMessage } from "../../core/model/config-change.js";
 import { lookup } from "../../core/model/group.js";
-import { CONFIG_CHANGES_VERSION, logVersionOf } from "../../core/model/log-version.js";
+import { CONFIG_CHANGES_VERSION, logVersionOf } from "../../core/model/log/log-version.js";
 import type { State } from "../../core/model/state.js";
 
 /** How long to wait for an answer; a later one counts towards the next query. Unit: ms. */

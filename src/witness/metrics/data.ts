@@ -1,6 +1,6 @@
 /** The metrics of databases. An old report gives no sample, so that a dead standby does not look up to date. */
 import type { GroupReport } from "../../core/model/admin.js";
-import type { DataFacts, SiteData } from "../../core/model/data.js";
+import type { DataFacts, SiteData } from "../../core/model/database/data.js";
 import type { Family, Sample } from "../../io/metrics-text.js";
 import { currentFacts } from "../../text/data.js";
 

@@ -20,7 +20,7 @@ import {
 } from "../../core/model/admin.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import { withDeadline } from "../../io/deadline.js";
 import { METRICS_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";

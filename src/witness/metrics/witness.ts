@@ -8,8 +8,8 @@
 
 import type { Histogram } from "../../core/base/histogram.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
-import { FAILSAFE_STATES } from "../../core/model/failsafe-status.js";
-import { READINESS_STATES } from "../../core/model/readiness.js";
+import { FAILSAFE_STATES } from "../../core/model/agents/failsafe-status.js";
+import { READINESS_STATES } from "../../core/model/status/readiness.js";
 import { refusedConnections } from "../../io/listener/refusals.js";
 import { type Family, oneOf, type Sample, samplesOf, type Tally } from "../../io/metrics-text.js";
 import { authoritiesOf, warningTimeOf } from "../../io/tls/warnings.js";

@@ -2,7 +2,7 @@
 
 import { hooksOf, type StepHook } from "../../config/commands.js";
 import type { GroupSite } from "../../core/model/config.js";
-import type { Fault } from "../../core/model/readiness.js";
+import type { Fault } from "../../core/model/status/readiness.js";
 import { STEP_ORDER } from "../../core/model/step.js";
 import { describeFailure, hookEnvironment, runHookProgram } from "../../kinds/hook.js";
 import { isReadable } from "../../kinds/routes/exec/spec.js";

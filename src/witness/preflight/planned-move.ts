@@ -2,7 +2,7 @@
 
 import type { SiteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
-import { type Fault, stopsPlanned } from "../../core/model/readiness.js";
+import { type Fault, stopsPlanned } from "../../core/model/status/readiness.js";
 import type { StepName } from "../../core/model/step.js";
 
 export interface PlannedMove {

@@ -15,10 +15,10 @@ import {
   type VerifyProbe,
 } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
-import { withoutTimeouts } from "../../core/model/legacy-text.js";
-import { type Fault, stopsFailover } from "../../core/model/readiness.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import type { State, StepName, StepOutcome } from "../../core/model/state.js";
+import { withoutTimeouts } from "../../core/model/status/legacy-text.js";
+import { type Fault, stopsFailover } from "../../core/model/status/readiness.js";
 import { withDeadline } from "../../io/deadline.js";
 import { announceCodeOf } from "../../io/http/webhook.js";
 import { resolveSecret, SecretError, type Secrets } from "../../io/secrets/secret.js";

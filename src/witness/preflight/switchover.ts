@@ -18,8 +18,8 @@ import {
 import type { RefusalCode } from "../../core/model/code.js";
 import { findGroup } from "../../core/model/config.js";
 import { isLastPlanFailed, lookup } from "../../core/model/group.js";
-import { cutFaultText, type Fault, type PreflightResult } from "../../core/model/readiness.js";
 import type { State } from "../../core/model/state.js";
+import { cutFaultText, type Fault, type PreflightResult } from "../../core/model/status/readiness.js";
 import { leavesDownSite } from "../../core/witness/policy-input.js";
 import { redact } from "../../io/log/redact.js";
 import type { Subject } from "../../kinds/routes/preflight-context.js";

@@ -5,8 +5,8 @@
  * a switch, and while the serial numbers differ: they may, for example behind a server that signs the zone.
  */
 
-import type { Fault } from "../../core/model/readiness.js";
 import type { ZoneRoute } from "../../core/model/route.js";
+import type { Fault } from "../../core/model/status/readiness.js";
 import { DnsError } from "../../io/dns/error.js";
 import { TYPE } from "../../io/dns/rdata.js";
 import type { TsigKey } from "../../io/dns/tsig.js";

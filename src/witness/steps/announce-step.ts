@@ -7,8 +7,8 @@
  * A switch that failed has no such step: the leader notifies subscribers as soon as it has ended.
  */
 import type { AnnounceConfig } from "../../core/model/config.js";
-import type { DataLoss } from "../../core/model/data.js";
-import { lossClause } from "../../core/model/data-text.js";
+import type { DataLoss } from "../../core/model/database/data.js";
+import { lossClause } from "../../core/model/database/text.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { postWebhook, showUrl } from "../../io/http/webhook.js";
 import { pause } from "../../io/net/pause.js";

@@ -12,7 +12,7 @@
 import { open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { LogIndex } from "../../core/base/ids.js";
-import { decodeState, encodeState } from "../../core/model/snapshot.js";
+import { decodeState, encodeState } from "../../core/model/log/snapshot.js";
 import type { StateSnapshot } from "../../core/witness/contract.js";
 import type { Place } from "../../format/mark.js";
 import {

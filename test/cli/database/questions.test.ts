@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { hbaLines } from "../../../src/cli/database/hba.js";
 import { askLoss } from "../../../src/cli/database/loss.js";
 import { recognizeDatabase } from "../../../src/cli/database/recognize.js";
 import { Prompter } from "../../../src/cli/setup/prompt.js";
+import { hbaLines } from "../../../src/kinds/databases/postgresql/setup/hba.js";
 
 /** What a server that behaves so is taken for, and how many connections it gets. */
 async function recognised(serve: (socket: Socket) => void): Promise<[string | null, number]> {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { asSeenByJoiner } from "../../../src/core/model/legacy-text.js";
+import { asSeenByJoiner } from "../../../src/core/model/status/legacy-text.js";
 import { until } from "../../support/until.js";
 import { call, type Running, run, start } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";

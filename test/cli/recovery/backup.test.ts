@@ -14,7 +14,7 @@ import { BackupWriter, readBackup } from "../../../src/client/backup-file.js";
 import { packText } from "../../../src/config/stored-text.js";
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { witnessId } from "../../../src/core/base/ids.js";
-import { NEWEST_FORMAT } from "../../../src/core/model/snapshot.js";
+import { NEWEST_FORMAT } from "../../../src/core/model/log/snapshot.js";
 import { HISTORY_MAX } from "../../../src/core/model/state.js";
 import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";

@@ -9,7 +9,7 @@ import { after, before, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { logIndex, NO_NODE, nodeId, term } from "../../../src/core/base/ids.js";
-import { encodeEnvelope } from "../../../src/core/model/command-codec.js";
+import { encodeEnvelope } from "../../../src/core/model/log/command-codec.js";
 import type { Entry } from "../../../src/core/raft/types.js";
 import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
 import type { StartupState } from "../../../src/format/startup-state.js";

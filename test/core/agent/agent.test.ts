@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Agent } from "../../../src/core/agent/agent.js";
 import type { AgentEffect, AgentInput } from "../../../src/core/agent/contract.js";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
-import type { AgentGroupReply, AgentReport } from "../../../src/core/model/agent.js";
+import type { AgentGroupReply, AgentReport } from "../../../src/core/model/agents/agent.js";
 
 const TERMS = { leaseMs: 1000, renewEveryMs: 200, maxClockDrift: 0.01 };
 const FOR_MS = 920;

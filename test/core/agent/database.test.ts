@@ -1,7 +1,7 @@
 /** What an agent reports about its database. The simulated clusters are in test/sim/data.system.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Database } from "../../../src/core/agent/database.js";
+import { Database } from "../../../src/core/agent/database/database.js";
 import { siteId } from "../../../src/core/base/ids.js";
 
 test("C5: a reading that waited for a frozen agent is reported with its age", () => {

@@ -1,7 +1,7 @@
 /** Which site a standby's database follows. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Upstream } from "../../../src/core/agent/upstream.js";
+import { Upstream } from "../../../src/core/agent/database/upstream.js";
 import { epoch, type SiteId } from "../../../src/core/base/ids.js";
 import { A, B, C } from "../model/fixture.js";
 

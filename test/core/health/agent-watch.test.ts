@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
 import { AgentWatch } from "../../../src/core/health/agent-watch.js";
-import type { AgentGroupReply, AgentReport } from "../../../src/core/model/agent.js";
+import type { AgentGroupReply, AgentReport } from "../../../src/core/model/agents/agent.js";
 import { config, group } from "../model/fixture.js";
 
 const document = config([group({ fence: { kind: "agent", drainMs: null, promoteMs: null } })]);

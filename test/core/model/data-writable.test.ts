@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import type { DataClaim } from "../../../src/core/model/data.js";
-import { writesOf } from "../../../src/core/model/data-writable.js";
+import type { DataClaim } from "../../../src/core/model/database/data.js";
+import { writesOf } from "../../../src/core/model/database/writable.js";
 import { done, failed } from "../../../src/io/outcome.js";
 import { B } from "./fixture.js";
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupReport } from "../../../src/core/model/admin.js";
-import { findCondition, isAlarm } from "../../../src/core/model/condition.js";
-import { diagnose, hasProblem } from "../../../src/core/model/diagnose.js";
-import { ensureFiltered } from "../../../src/core/model/status-filter.js";
+import { findCondition, isAlarm } from "../../../src/core/model/status/condition.js";
+import { diagnose, hasProblem } from "../../../src/core/model/status/diagnose.js";
+import { ensureFiltered } from "../../../src/core/model/status/status-filter.js";
 import { cluster } from "../../cli/simulated-cluster.js";
 
 const SMALL = { agents: 0, oneCheck: true, tickMs: 50 };

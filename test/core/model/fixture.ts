@@ -1,7 +1,7 @@
 /** A small cluster for the tests of state, policy and plan: three witnesses, sites a, b and c, one group `shop`. */
 import { epoch, logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
-import type { Command, Envelope } from "../../../src/core/model/command.js";
 import type { ClusterConfig, GroupConfig, TargetConfig } from "../../../src/core/model/config.js";
+import type { Command, Envelope } from "../../../src/core/model/log/command.js";
 import type { Evidence, Observation, Opinion } from "../../../src/core/model/observation.js";
 import {
   EMPTY_STATE,

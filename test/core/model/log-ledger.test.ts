@@ -8,10 +8,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Command } from "../../../src/core/model/command.js";
-import { entryPaths } from "../../../src/core/model/command-shape.js";
-import { THIS_RELEASE } from "../../../src/core/model/log-version.js";
-import * as shapes from "../../../src/core/model/shape.js";
+import type { Command } from "../../../src/core/model/log/command.js";
+import { entryPaths } from "../../../src/core/model/log/command-shape.js";
+import { THIS_RELEASE } from "../../../src/core/model/log/log-version.js";
+import * as shapes from "../../../src/core/model/log/shape.js";
 
 /** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
 const RELEASED = {

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, nodeId, siteId } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
-import { decodeEnvelopes, encodeEnvelope } from "../../../src/core/model/command-codec.js";
-import { LOG_VERSION, releaseWith, THIS_RELEASE } from "../../../src/core/model/log-version.js";
+import type { Command } from "../../../src/core/model/log/command.js";
+import { decodeEnvelopes, encodeEnvelope } from "../../../src/core/model/log/command-codec.js";
+import { LOG_VERSION, releaseWith, THIS_RELEASE } from "../../../src/core/model/log/log-version.js";
 import { config, decideCommand, group, LEADER, type Log, started } from "./fixture.js";
 
 test("a command needs the highest version of all that it holds", () => {

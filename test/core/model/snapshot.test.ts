@@ -6,7 +6,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
-import { decodeState, encodeState } from "../../../src/core/model/snapshot.js";
+import { decodeState, encodeState } from "../../../src/core/model/log/snapshot.js";
 import { type AuditRecord, EMPTY_STATE, HISTORY_MAX, type State } from "../../../src/core/model/state.js";
 import { scaled } from "../../support/scale.js";
 import { config, LEADER, Log, withPrimary } from "./fixture.js";

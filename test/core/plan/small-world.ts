@@ -7,8 +7,8 @@
  */
 import assert from "node:assert/strict";
 import { epoch, type SiteId, type WitnessId } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
+import type { Command } from "../../../src/core/model/log/command.js";
 import type { SiteVerdict } from "../../../src/core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../../src/core/model/state.js";
 import { needsTicket, STEP_ORDER } from "../../../src/core/model/step.js";

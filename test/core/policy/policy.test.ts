@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, type SiteId, siteId, type WitnessId } from "../../../src/core/base/ids.js";
+import { NO_VERSION } from "../../../src/core/model/agents/failsafe.js";
 import type { GroupConfig, TargetConfig } from "../../../src/core/model/config.js";
-import { NO_VERSION } from "../../../src/core/model/failsafe.js";
 import type { Discovery, Opinion, SiteVerdict } from "../../../src/core/model/observation.js";
 import type { GroupState, Proposal } from "../../../src/core/model/state.js";
 import { duration } from "../../../src/core/policy/evidence-text.js";

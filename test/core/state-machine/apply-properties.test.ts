@@ -5,14 +5,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { type Epoch, epoch, logIndex, type SiteId, siteId, term } from "../../../src/core/base/ids.js";
-import type { Command, Envelope } from "../../../src/core/model/command.js";
+import { takenFrom } from "../../../src/core/model/group.js";
+import type { Command, Envelope } from "../../../src/core/model/log/command.js";
 import {
   decodeEnvelopes,
   encodeEnvelope,
   envelopeText,
   joinEnvelopes,
-} from "../../../src/core/model/command-codec.js";
-import { takenFrom } from "../../../src/core/model/group.js";
+} from "../../../src/core/model/log/command-codec.js";
 import { EMPTY_STATE, type State, type StepName } from "../../../src/core/model/state.js";
 import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
 import { applyEntry } from "../../../src/core/state-machine/apply-entry.js";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
-import type { Command, Envelope } from "../../../src/core/model/command.js";
+import type { Command, Envelope } from "../../../src/core/model/log/command.js";
 import { EMPTY_STATE, HISTORY_MAX, type StepName } from "../../../src/core/model/state.js";
 import { apply, applyEmpty } from "../../../src/core/state-machine/apply.js";
 import { configureRefusal } from "../../../src/core/state-machine/apply-config.js";

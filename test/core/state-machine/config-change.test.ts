@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, nodeId, term } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
 import { CONFIG_TEXTS_MAX, CONFIG_VERSIONS_MAX } from "../../../src/core/model/config-change.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import type { Command } from "../../../src/core/model/log/command.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import { restoredState } from "../../../src/core/state-machine/restore.js";
 import { config, group, LEADER, type Log, started } from "../model/fixture.js";
 

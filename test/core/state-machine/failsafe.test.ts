@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, term } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
 import {
   compareVersions,
   type FailsafeMember,
@@ -10,7 +9,8 @@ import {
   hasUnknownFailsafe,
   NO_VERSION,
   unaidedHolders,
-} from "../../../src/core/model/failsafe.js";
+} from "../../../src/core/model/agents/failsafe.js";
+import type { Command } from "../../../src/core/model/log/command.js";
 import type { StepName } from "../../../src/core/model/state.js";
 import { applyEntry } from "../../../src/core/state-machine/apply-entry.js";
 import {

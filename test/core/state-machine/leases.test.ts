@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
+import { grantorWaitMs, holderTimerMs } from "../../../src/core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../../src/core/model/config.js";
-import { grantorWaitMs, holderTimerMs } from "../../../src/core/model/lease.js";
+import type { Command } from "../../../src/core/model/log/command.js";
 import type { StepKey } from "../../../src/core/model/state.js";
 import { A, B, config, DONE, decideCommand, group, LEADER, type Log, started } from "../model/fixture.js";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, nodeId, term } from "../../../src/core/base/ids.js";
+import { decodeState, encodeState } from "../../../src/core/model/log/snapshot.js";
 import { MOVE_TEXT_MAX, MOVES_MAX, movesOf } from "../../../src/core/model/move.js";
-import { decodeState, encodeState } from "../../../src/core/model/snapshot.js";
 import { HISTORY_MAX, type State } from "../../../src/core/model/state.js";
 import { previewSteps } from "../../../src/core/plan/plan.js";
 import { indexAfterRestore, restoredState } from "../../../src/core/state-machine/restore.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { evaluateSite } from "../../../src/core/health/health.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import { A, B, config, group, type Log, seen, W, withPrimary } from "../model/fixture.js";
 

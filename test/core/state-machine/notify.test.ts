@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
+import type { Command } from "../../../src/core/model/log/command.js";
+import { decodeState, encodeState } from "../../../src/core/model/log/snapshot.js";
 import {
   claimableAtMs,
   countEvents,
@@ -11,7 +12,6 @@ import {
   type OwedMessage,
   type ReceiverConfig,
 } from "../../../src/core/model/notify.js";
-import { decodeState, encodeState } from "../../../src/core/model/snapshot.js";
 import {
   A,
   B,

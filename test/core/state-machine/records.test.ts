@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import {
   A,
   B,

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { logIndex, term } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
+import type { Command } from "../../../src/core/model/log/command.js";
 import type { SessionKey, State, WriteOutcome } from "../../../src/core/model/state.js";
 import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
 import { recall, SESSION_KEEP_MS, SESSIONS_MAX } from "../../../src/core/state-machine/sessions.js";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, NO_NODE, nodeId, term, witnessId } from "../../../src/core/base/ids.js";
-import { THIS_RELEASE } from "../../../src/core/model/log-version.js";
+import { THIS_RELEASE } from "../../../src/core/model/log/log-version.js";
 import { EMPTY_STATE } from "../../../src/core/model/state.js";
 import { message } from "../../../src/core/raft/raft.js";
 import type { Effect } from "../../../src/core/witness/contract.js";

@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, NO_NODE, nodeId, siteId, term, witnessId } from "../../../src/core/base/ids.js";
-import type { Command } from "../../../src/core/model/command.js";
-import { encodeEnvelope } from "../../../src/core/model/command-codec.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
+import type { Command } from "../../../src/core/model/log/command.js";
+import { encodeEnvelope } from "../../../src/core/model/log/command-codec.js";
 import { type Entry, type Message, message } from "../../../src/core/raft/raft.js";
 import type { Effect, Input, PeerMessage } from "../../../src/core/witness/contract.js";
 import { Witness } from "../../../src/core/witness/witness.js";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import type { ClientStatus } from "../../../src/core/model/clients.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import { HISTORY_MAX } from "../../../src/core/model/state.js";
+import type { ClientStatus } from "../../../src/core/model/status/clients.js";
 import { explain } from "../../../src/core/witness/status/report.js";
 import { groupView } from "../../../src/dashboard/server/group-view.js";
 import type { GroupView } from "../../../src/dashboard/server/view.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import { reportOf } from "../../../src/core/witness/status/report.js";
 import { groupFacts } from "../../../src/dashboard/server/group-facts.js";

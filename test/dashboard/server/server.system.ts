@@ -14,7 +14,7 @@ import type { Worker } from "node:worker_threads";
 import { Histogram } from "../../../src/core/base/histogram.js";
 import { epoch } from "../../../src/core/base/ids.js";
 import { type AdminResponse, refuse } from "../../../src/core/model/admin.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import { Feed } from "../../../src/dashboard/server/feed.js";
 import { type Reading, Renderer } from "../../../src/dashboard/server/renderer.js";
 import { type DashboardOptions, startDashboardServer } from "../../../src/dashboard/server/start-thread.js";

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { epoch, siteId } from "../../../src/core/base/ids.js";
-import { stopsFailover } from "../../../src/core/model/readiness.js";
+import { stopsFailover } from "../../../src/core/model/status/readiness.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../../src/kinds/balancers/contract.js";
 import type { BalancerConfig } from "../../../src/kinds/balancers/drivers.js";
 import { switchByAgents, verifyByAgents } from "../../../src/kinds/routes/balancer/steps.js";

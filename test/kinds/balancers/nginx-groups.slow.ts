@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import { type TestContext, test } from "node:test";
-import { countCaveat } from "../../../src/core/model/legacy-text.js";
+import { countCaveat } from "../../../src/core/model/status/legacy-text.js";
 import type { BalancerAnswer, BalancerOrder, Server } from "../../../src/kinds/balancers/contract.js";
 import type { NginxConfig } from "../../../src/kinds/balancers/nginx/driver.js";
 import { scratchDirectory } from "../../support/directories.js";

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
-import type { DataJob } from "../../../src/core/agent/data-job.js";
+import type { DataJob } from "../../../src/core/agent/database/job.js";
 import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 
 const { config, place } = JSON.parse(readFileSync("/etc/pointsman/database.json", "utf8"));

@@ -1,6 +1,6 @@
 /** The two ways in which a driver tells its database's history. */
 import assert from "node:assert/strict";
-import type { Branch } from "../../../src/core/model/data-history.js";
+import type { Branch } from "../../../src/core/model/database/history.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
 import { until } from "../../support/until.js";
 

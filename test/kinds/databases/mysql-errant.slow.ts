@@ -1,8 +1,8 @@
 /** Statements that change no data, logged on a MySQL or MariaDB server that is not the primary. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import type { DataEvidence } from "../../../src/core/health/data-evidence.js";
-import { behindBytes, whyBeyondLoss } from "../../../src/core/health/data-fitness.js";
+import type { DataEvidence } from "../../../src/core/health/database/evidence.js";
+import { behindBytes, whyBeyondLoss } from "../../../src/core/health/database/fitness.js";
 import { until } from "../../support/until.js";
 import { inspected } from "./history.fixture.js";
 import { paired, type Site } from "./mysql.fixture.js";

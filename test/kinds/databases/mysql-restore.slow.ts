@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { shortfall } from "../../../src/core/model/data-history.js";
+import { shortfall } from "../../../src/core/model/database/history.js";
 import { until } from "../../support/until.js";
 import { inspected } from "./history.fixture.js";
 import { paired, rejoinJob } from "./mysql.fixture.js";

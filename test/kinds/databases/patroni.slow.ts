@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { shortfall } from "../../../src/core/model/data-history.js";
+import { shortfall } from "../../../src/core/model/database/history.js";
 import { findScript } from "../../../src/kinds/databases/patroni/daemon.js";
 import { skipWithout } from "../../support/programs.js";
 import { inspected, reported } from "./history.fixture.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { type Branch, shortfall } from "../../../src/core/model/data-history.js";
+import { type Branch, shortfall } from "../../../src/core/model/database/history.js";
 import { until } from "../../support/until.js";
 import { inspected, reported } from "./history.fixture.js";
 import {

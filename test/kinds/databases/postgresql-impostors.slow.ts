@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DataFacts } from "../../../src/core/model/data.js";
+import type { DataFacts } from "../../../src/core/model/database/data.js";
 import { until } from "../../support/until.js";
 import { asPostgres, BINS, type Site, skipWithoutServer, startSites } from "./postgresql.fixture.js";
 

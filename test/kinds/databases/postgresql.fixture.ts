@@ -5,7 +5,7 @@ import { appendFileSync, chmodSync, readFileSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
-import type { DataJob } from "../../../src/core/agent/data-job.js";
+import type { DataJob } from "../../../src/core/agent/database/job.js";
 import { type Epoch, type SiteId, siteId } from "../../../src/core/base/ids.js";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";

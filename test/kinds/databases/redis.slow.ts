@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Diverged } from "../../../src/core/model/data.js";
+import type { Diverged } from "../../../src/core/model/database/data.js";
 import { open, PASSWORD } from "../../e2e/harness/data/redis-client.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WriteWatch } from "../../../src/agent/database-writes.js";
 import { epoch } from "../../../src/core/base/ids.js";
-import { writesOf } from "../../../src/core/model/data-writable.js";
+import { writesOf } from "../../../src/core/model/database/writable.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
 import { open } from "../../e2e/harness/data/redis-client.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";

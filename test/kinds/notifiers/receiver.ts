@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { readNotify } from "../../../src/config/notify.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
-import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import { claimableAtMs, type ReceiverConfig } from "../../../src/core/model/notify.js";
 import type { Finding } from "../../../src/schema/problem.js";
 import { Notifications } from "../../../src/witness/notifications.js";

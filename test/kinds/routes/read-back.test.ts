@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, type TestContext, test } from "node:test";
 import { adviseCommandsHere, commandsOfCluster } from "../../../src/config/commands.js";
 import { epoch, siteId } from "../../../src/core/base/ids.js";
-import { agentTarget } from "../../../src/core/model/lease.js";
+import { agentTarget } from "../../../src/core/model/agents/lease.js";
 import type { GroupState, State } from "../../../src/core/model/state.js";
 import { failoverBound } from "../../../src/core/witness/status/failover-bound.js";
 import { usesIn } from "../../../src/io/allow/uses.js";

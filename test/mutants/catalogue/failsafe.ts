@@ -454,7 +454,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: membership versions are compared by their index alone",
     ...STUCK,
     scenario: recovery("a newer backup"),
-    edits: [model("failsafe", "a.epoch - b.epoch || ", "")],
+    edits: [model("agents/failsafe", "a.epoch - b.epoch || ", "")],
   },
   {
     id: "S49",

@@ -146,7 +146,7 @@ const CLONE_BUGS: typeof BUGS = [
     "a clone with a database takes the name of its silent original",
     CLONE,
     "boots first gets no lease",
-    model("agent-faults", "sharedIds(known, report) === 0 &&", "false &&"),
+    model("agents/agent-faults", "sharedIds(known, report) === 0 &&", "false &&"),
   ],
   [
     "a restore forgets the agents' machines",

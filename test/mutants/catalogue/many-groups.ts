@@ -167,7 +167,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "the reports of one switch wait because the agent has many groups",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [model("agent-pace", "BURST = 12", "BURST = 1")],
+    edits: [model("agents/agent-pace", "BURST = 12", "BURST = 1")],
     scenario: { file: "sim/agent-pace", name: "waits for no report" },
   },
   {

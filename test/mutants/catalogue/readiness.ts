@@ -61,7 +61,7 @@ const BUGS: readonly (readonly [
   [
     "a fault of the drain, which a failover does not have, makes the group not ready",
     HOLDS,
-    model("readiness", 'stops === "nobody" || step === "drain")', 'stops === "nobody")'),
+    model("status/readiness", 'stops === "nobody" || step === "drain")', 'stops === "nobody")'),
   ],
   [
     "a group that was sound is never checked again",

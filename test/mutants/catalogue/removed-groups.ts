@@ -5,7 +5,7 @@ const NEWEST = "S12 NewestServes";
 const REMEDY = "S4 RemedyWorks";
 
 const dropsSource = stateMachine("apply-config", "keepsSource ?", "false ?");
-const namesNoSite = health("data-watch", "unpromotedOf(evidence);", "undefined;");
+const namesNoSite = health("database/watch", "unpromotedOf(evidence);", "undefined;");
 const refusesOwnSite = policy("requests", "despiteChecks && isLeftReadOnly(input, to)", "false");
 
 const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, ...edits: Edit[]])[] = [
@@ -22,13 +22,13 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "a group that comes back trusts its former source",
     NEWEST,
     "was promoted meanwhile",
-    stateMachine("apply-data", "...doubtedSource(group), reached", "reached"),
+    stateMachine("database/apply-data", "...doubtedSource(group), reached", "reached"),
   ],
   [
     "a group that comes back does not wait for a site that cannot be read",
     NEWEST,
     "cannot be read",
-    health("data-expected", "(hasMissedSwitch || isUnwatched)", "hasMissedSwitch"),
+    health("database/expected", "(hasMissedSwitch || isUnwatched)", "hasMissedSwitch"),
   ],
 ];
 

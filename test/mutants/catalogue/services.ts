@@ -41,14 +41,14 @@ export const SERVICES: readonly Mutant[] = [
     "the ticket forgets the longest `stop`",
     FENCED,
     "keeps the longest",
-    model("lease", "Math.max(a.stopMs ?? 0, b.stopMs ?? 0)", "b.stopMs ?? 0"),
+    model("agents/lease", "Math.max(a.stopMs ?? 0, b.stopMs ?? 0)", "b.stopMs ?? 0"),
   ),
   bug(
     "X5",
     "the wait for services ignores clock drift",
     FENCED,
     "slowest clock",
-    model("lease", "(stopMs * (1 + maxClockDrift)) / (1 - maxClockDrift)", "stopMs"),
+    model("agents/lease", "(stopMs * (1 + maxClockDrift)) / (1 - maxClockDrift)", "stopMs"),
   ),
   bug("X6", "there is no grace period", NEEDLESS, "a short lapse", agent("services", GRACE, "0")),
   bug(

@@ -24,7 +24,7 @@ export const TICKETS: readonly Mutant[] = [
     breaks: "S1 FencedIsShut",
     edits: [
       model(
-        "lease",
+        "agents/lease",
         "Math.floor(leaseMs * (1 - maxClockDrift))",
         "Math.floor(leaseMs * (1 + maxClockDrift))",
       ),
@@ -132,7 +132,7 @@ export const TICKETS: readonly Mutant[] = [
     breaks: "S1 FencedIsShut",
     edits: [
       model(
-        "lease",
+        "agents/lease",
         "Math.ceil(leaseMs * (1 + maxClockDrift))",
         "Math.ceil(leaseMs * (1 - 10 * maxClockDrift))",
       ),

@@ -8,9 +8,9 @@ import type {
   AgentGroupReport,
   AgentReply,
   AgentReport,
-} from "../../../src/core/model/agent.js";
-import { DATA_ROLES } from "../../../src/core/model/data.js";
-import type { FailsafeMessage, FailsafeReport } from "../../../src/core/model/failsafe.js";
+} from "../../../src/core/model/agents/agent.js";
+import type { FailsafeMessage, FailsafeReport } from "../../../src/core/model/agents/failsafe.js";
+import { DATA_ROLES } from "../../../src/core/model/database/data.js";
 
 const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
 const text = fc.stringMatching(/^[ -~]{0,40}$/);

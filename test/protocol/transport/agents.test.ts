@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { epoch, logIndex, witnessId } from "../../../src/core/base/ids.js";
-import type { AgentReply, AgentReport } from "../../../src/core/model/agent.js";
-import type { FailsafeMessage } from "../../../src/core/model/failsafe.js";
+import type { AgentReply, AgentReport } from "../../../src/core/model/agents/agent.js";
+import type { FailsafeMessage } from "../../../src/core/model/agents/failsafe.js";
 import { UNLISTED_AGENTS_MAX } from "../../../src/io/limits/peers.js";
 import {
   type AgentTransport,

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { checkListen } from "../../../src/cli/check/agent.js";
 import type { AgentConfig } from "../../../src/config/agent-file.js";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
-import type { FailsafeMessage } from "../../../src/core/model/failsafe.js";
+import type { FailsafeMessage } from "../../../src/core/model/agents/failsafe.js";
 import { AGENT_MESSAGE_RATE } from "../../../src/io/limits/peers.js";
 import { TlsPins } from "../../../src/io/tls/pins.js";
 import { USAGE } from "../../../src/io/tls/verify.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
-import type { AgentReply, AgentReport } from "../../../src/core/model/agent.js";
+import type { AgentReply, AgentReport } from "../../../src/core/model/agents/agent.js";
 import type { View } from "../../../src/core/model/observation.js";
 import { CHUNK_BYTES_MAX } from "../../../src/io/limits/peers.js";
 import {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
-import { LEASE_DEFAULTS } from "../../../src/core/model/lease.js";
+import { LEASE_DEFAULTS } from "../../../src/core/model/agents/lease.js";
 import {
   type AgentFrame,
   decodeAgentFrame,

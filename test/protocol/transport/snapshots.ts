@@ -1,7 +1,7 @@
 /** What tests of snapshots share: states of any size, and the messages that carry them. */
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { logIndex, nodeId, term, witnessId } from "../../../src/core/base/ids.js";
-import { encodeState } from "../../../src/core/model/snapshot.js";
+import { encodeState } from "../../../src/core/model/log/snapshot.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../../src/core/model/state.js";
 import type { PeerMessage } from "../../../src/core/witness/contract.js";
 import { type OfferMessage, offerMessage } from "../../../src/protocol/transport/wire/snapshot.js";

@@ -9,9 +9,9 @@
  */
 
 import { shortened } from "../../base/shortened.js";
-import type { AgentReport } from "../../model/agent.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import { agentsAt, leaseTerms } from "../../model/agents/lease.js";
 import { type ClusterConfig, findGroup } from "../../model/config.js";
-import { agentsAt, leaseTerms } from "../../model/lease.js";
 import {
   type Alarm,
   type AlarmResult,

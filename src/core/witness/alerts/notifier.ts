@@ -8,7 +8,7 @@
 import type { WitnessId } from "../../base/ids.js";
 import type { ClusterConfig } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, PAGING_VERSION } from "../../model/log-version.js";
+import { logVersionOf, PAGING_VERSION } from "../../model/log/log-version.js";
 import {
   CREDENTIAL_WARNINGS_MAX,
   type CredentialWarning,

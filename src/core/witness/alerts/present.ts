@@ -2,11 +2,11 @@
  * A message can wait for minutes: for its turn, for its receiver, or for a leader. So its sender compares each notice
  * with the state before every attempt. Programs still get all events; people are spared those that would mislead them.
  */
-import { REJOIN_WAITS } from "../../model/data.js";
-import { PRIMARY_SILENT } from "../../model/failsafe.js";
+
+import { PRIMARY_SILENT } from "../../model/agents/failsafe.js";
+import { anyGroup, awaitedAgents, type Leave } from "../../model/agents/leave.js";
+import { REJOIN_WAITS } from "../../model/database/data.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { anyGroup, awaitedAgents, type Leave } from "../../model/leave.js";
-import { whoAskedToLeave } from "../../model/legacy-text.js";
 import {
   isForPeople,
   isPager,
@@ -16,6 +16,7 @@ import {
   type ReceiverConfig,
 } from "../../model/notify.js";
 import type { State } from "../../model/state.js";
+import { whoAskedToLeave } from "../../model/status/legacy-text.js";
 import { STEP_RETRIED } from "../../model/step.js";
 import { notReadyText } from "../../state-machine/apply-group.js";
 import { conditionHolds } from "../../state-machine/incidents.js";

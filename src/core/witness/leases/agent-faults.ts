@@ -1,14 +1,14 @@
 /**
  * The faults that the leader finds in agents' reports, and keeps in the log so that every witness shows them and a
- * later leader still knows (model/agent-faults.ts). Only a leader can evaluate a report: a follower's state may be
- * older than it.
+ * later leader still knows (model/agents/agent-faults.ts). Only a leader can evaluate a report: a follower's state may
+ * be older than it.
  *
  * Invariant: a stray stays on record until it has obeyed this cluster for a lease, or an operator declares it off. The
  * other faults last while the agent's reports show them.
  */
 
 import { memoize } from "../../base/memoize.js";
-import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
+import type { AgentGroupReport, AgentReport } from "../../model/agents/agent.js";
 import {
   AGENT_FAULT_CODES,
   type AgentFault,
@@ -17,15 +17,15 @@ import {
   isSameFault,
   NEW_ADDRESS_TEXT,
   straysOf,
-} from "../../model/agent-faults.js";
+} from "../../model/agents/agent-faults.js";
+import { compareVersions, failsafeOf } from "../../model/agents/failsafe.js";
+import { listedAgents } from "../../model/agents/known-agents.js";
+import { agentsAt, holdersOf, siteInGroup } from "../../model/agents/lease.js";
+import { hasLeftAsPrimary, roleIn } from "../../model/agents/leave.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { mayBeWritable } from "../../model/data.js";
-import { compareVersions, failsafeOf } from "../../model/failsafe.js";
+import { mayBeWritable } from "../../model/database/data.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { listedAgents } from "../../model/known-agents.js";
-import { agentsAt, holdersOf, siteInGroup } from "../../model/lease.js";
-import { hasLeftAsPrimary, roleIn } from "../../model/leave.js";
-import { AGENT_FAULTS_VERSION, logVersionOf, REMOVED_GROUPS_VERSION } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf, REMOVED_GROUPS_VERSION } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { AgentProcess, AgentProcesses } from "./agent-processes.js";

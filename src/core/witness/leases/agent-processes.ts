@@ -7,13 +7,13 @@
  * take writes that no standby gets, so with a database the name stays with the machine until a person moves it.
  */
 
-import type { AgentReport } from "../../model/agent.js";
-import { type AgentCommand, copyName, hostStatusOf, sharedIds } from "../../model/agent-faults.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import { type AgentCommand, copyName, hostStatusOf, sharedIds } from "../../model/agents/agent-faults.js";
+import { knownAgents, listedAgents } from "../../model/agents/known-agents.js";
+import { grantorWaitMs, siteOfAgent } from "../../model/agents/lease.js";
+import { roleIn } from "../../model/agents/leave.js";
 import { lookup } from "../../model/group.js";
-import { knownAgents, listedAgents } from "../../model/known-agents.js";
-import { grantorWaitMs, siteOfAgent } from "../../model/lease.js";
-import { roleIn } from "../../model/leave.js";
-import { AGENT_FAULTS_VERSION, logVersionOf, MACHINE_IDS_VERSION } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf, MACHINE_IDS_VERSION } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { LeaseGrantor } from "./lease-grantor.js";

@@ -6,14 +6,14 @@
  */
 
 import { type Epoch, epoch } from "../../base/ids.js";
-import type { AgentGroupReply, AgentReport, Order } from "../../model/agent.js";
+import type { AgentGroupReply, AgentReport, Order } from "../../model/agents/agent.js";
+import { hasUnknownFailsafe, involves } from "../../model/agents/failsafe.js";
+import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../../model/agents/lease.js";
+import { awaitedAgents } from "../../model/agents/leave.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import type { DataReply } from "../../model/data.js";
-import { hasUnknownFailsafe, involves } from "../../model/failsafe.js";
+import type { DataReply } from "../../model/database/data.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../../model/group.js";
-import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../../model/lease.js";
-import { awaitedAgents } from "../../model/leave.js";
-import { BYPASS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { BYPASS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState, Plan, State, StepName } from "../../model/state.js";
 
 const NONE: Epoch = epoch(0);

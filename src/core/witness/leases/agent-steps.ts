@@ -1,8 +1,8 @@
 /** Derives the outcome of plan steps that agents run from the agents' reports. */
 import type { DataWatch } from "../../health/health.js";
-import type { AgentGroupReport } from "../../model/agent.js";
+import type { AgentGroupReport } from "../../model/agents/agent.js";
+import { agentsAt, needsOneAgent } from "../../model/agents/lease.js";
 import type { GroupConfig } from "../../model/config.js";
-import { agentsAt, needsOneAgent } from "../../model/lease.js";
 import type { GroupState, Plan, StepKey, StepOutcome } from "../../model/state.js";
 import { agentsOf } from "./agent-reply.js";
 

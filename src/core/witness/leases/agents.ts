@@ -5,8 +5,8 @@
 
 import type { WitnessId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
-import type { AgentReport } from "../../model/agent.js";
-import { hostStatusOf } from "../../model/agent-faults.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import { hostStatusOf } from "../../model/agents/agent-faults.js";
 import type { GroupConfig } from "../../model/config.js";
 import type { WitnessContext } from "../witness-context.js";
 import { AgentFaults } from "./agent-faults.js";

@@ -2,8 +2,9 @@
 import type { Epoch, SiteId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
-import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
-import { newestOf, shortfall } from "../../model/data-history.js";
+import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/database/data.js";
+import { newestOf, shortfall } from "../../model/database/history.js";
+import { isReported, isUnreported, replacedIn } from "../../model/database/set-aside.js";
 import { lookup } from "../../model/group.js";
 import {
   INTACT_VERSION,
@@ -11,9 +12,8 @@ import {
   REACHED_VERSION,
   RESUMED_VERSION,
   SET_ASIDE_VERSION,
-} from "../../model/log-version.js";
-import { isReported, isUnreported, replacedIn } from "../../model/set-aside.js";
-import { syncRefusal } from "../../state-machine/apply-data.js";
+} from "../../model/log/log-version.js";
+import { syncRefusal } from "../../state-machine/database/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** Minimum time between two records of the same branch. Unit: ms. */

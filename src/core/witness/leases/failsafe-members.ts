@@ -1,14 +1,12 @@
 /**
- * The leader's part in the failsafe (model/failsafe.ts): it keeps each ticket's failsafe members up to date, and
+ * The leader's part in the failsafe (model/agents/failsafe.ts): it keeps each ticket's failsafe members up to date, and
  * commits the end of former memberships, so that a later leader need not hear from their agents again.
  *
  * Safety does not depend on who is a member. The choice serves availability: a silent member would make the membership
  * useless to the holder, and could not end it for a failover.
  */
-import type { AgentReport } from "../../model/agent.js";
-import { straysOf } from "../../model/agent-faults.js";
-import { findGroup, type GroupConfig, majority, riseMsOf } from "../../model/config.js";
-import { configSourceOf } from "../../model/config-change.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import { straysOf } from "../../model/agents/agent-faults.js";
 import {
   compareVersions,
   type FailsafeMember,
@@ -18,10 +16,12 @@ import {
   involves,
   NO_VERSION,
   unaidedHolders,
-} from "../../model/failsafe.js";
+} from "../../model/agents/failsafe.js";
+import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms, leaseTerms } from "../../model/agents/lease.js";
+import { findGroup, type GroupConfig, majority, riseMsOf } from "../../model/config.js";
+import { configSourceOf } from "../../model/config-change.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms, leaseTerms } from "../../model/lease.js";
-import { FAILSAFE_VERSION, logVersionOf } from "../../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { WitnessContext } from "../witness-context.js";

@@ -7,15 +7,15 @@
  * leads later.
  */
 import { memoize } from "../../base/memoize.js";
-import type { AgentReport } from "../../model/agent.js";
-import type { GroupConfig } from "../../model/config.js";
+import type { AgentReport } from "../../model/agents/agent.js";
 import {
   compareVersions,
   type FailsafeReport,
   type FormerFailsafe,
   failsafeOf,
-} from "../../model/failsafe.js";
-import { agentsAt, stopMsOf, stopWaitMs } from "../../model/lease.js";
+} from "../../model/agents/failsafe.js";
+import { agentsAt, stopMsOf, stopWaitMs } from "../../model/agents/lease.js";
+import type { GroupConfig } from "../../model/config.js";
 import type { GroupState } from "../../model/state.js";
 
 /** What this witness has received from one agent while it led. Times are those of tickets.ts. */

@@ -6,13 +6,13 @@
  * neither wall clocks nor a delayed report distort a time.
  */
 import type { WitnessId } from "../../base/ids.js";
-import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
+import type { AgentGroupReport, AgentReport } from "../../model/agents/agent.js";
+import type { Gap, GapCommand } from "../../model/agents/gap.js";
+import { agentsAt, needsOneAgent, siteInGroup } from "../../model/agents/lease.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { writesOf } from "../../model/data-writable.js";
-import type { Gap, GapCommand } from "../../model/gap.js";
+import { writesOf } from "../../model/database/writable.js";
 import { lookup } from "../../model/group.js";
-import { agentsAt, needsOneAgent, siteInGroup } from "../../model/lease.js";
-import { GAPS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { GAPS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import { movesOf } from "../../model/move.js";
 import type { GroupState, Plan } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";

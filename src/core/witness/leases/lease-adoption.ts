@@ -1,9 +1,9 @@
 /** The leader's part in putting a site that already serves under its new agents (docs/internals/protocol.md, G6). */
 import { evaluateTarget, isUnheard } from "../../health/health.js";
-import type { Command } from "../../model/command.js";
+import { agentTarget, isUngated } from "../../model/agents/lease.js";
 import { type GroupConfig, targetKey } from "../../model/config.js";
-import { agentTarget, isUngated } from "../../model/lease.js";
-import { BYPASS_VERSION, logVersionOf } from "../../model/log-version.js";
+import type { Command } from "../../model/log/command.js";
+import { BYPASS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
 import type { LeaseGrantor } from "./lease-grantor.js";
 

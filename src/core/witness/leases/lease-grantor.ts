@@ -21,13 +21,10 @@ import type {
   AgentReply,
   AgentReport,
   LeaseRequest,
-} from "../../model/agent.js";
-import { hostStatusOf } from "../../model/agent-faults.js";
-import { AgentPace } from "../../model/agent-pace.js";
-import { findGroup, type GroupConfig } from "../../model/config.js";
-import { type DataReply, mayBeWritable } from "../../model/data.js";
-import { hasUnknownFailsafe } from "../../model/failsafe.js";
-import { lookup } from "../../model/group.js";
+} from "../../model/agents/agent.js";
+import { hostStatusOf } from "../../model/agents/agent-faults.js";
+import { AgentPace } from "../../model/agents/agent-pace.js";
+import { hasUnknownFailsafe } from "../../model/agents/failsafe.js";
 import {
   agentsAt,
   LEASE_DEFAULTS,
@@ -35,8 +32,11 @@ import {
   leaseTerms,
   SERVICES_RETRY_MS,
   stopWaitMs,
-} from "../../model/lease.js";
-import { anyGroup, leaveOrderTo } from "../../model/leave.js";
+} from "../../model/agents/lease.js";
+import { anyGroup, leaveOrderTo } from "../../model/agents/leave.js";
+import { findGroup, type GroupConfig } from "../../model/config.js";
+import { type DataReply, mayBeWritable } from "../../model/database/data.js";
+import { lookup } from "../../model/group.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
 import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";

@@ -1,6 +1,6 @@
-/** Writes to the log how an agent's part of a leave has ended (model/leave.ts). Only the leader does. */
-import type { AgentReport } from "../../model/agent.js";
-import { anyGroup, type DepartureReport, type Leave, remarkOf, roleIn } from "../../model/leave.js";
+/** Writes to the log how an agent's part of a leave has ended (model/agents/leave.ts). Only the leader does. */
+import type { AgentReport } from "../../model/agents/agent.js";
+import { anyGroup, type DepartureReport, type Leave, remarkOf, roleIn } from "../../model/agents/leave.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** An obstacle's text may change with every attempt, which must not flood the history. Unit: ms. */

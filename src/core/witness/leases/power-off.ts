@@ -5,8 +5,9 @@
  * membership (docs/internals/protocol.md, F8). The ticket is left alone: if the hook fails because the link is cut, the
  * primary loses nothing.
  */
+
+import { failsafeOf, type MembershipVersion, PRIMARY_SILENT } from "../../model/agents/failsafe.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { failsafeOf, type MembershipVersion, PRIMARY_SILENT } from "../../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import type { GroupState, StepOutcome } from "../../model/state.js";
 import { setOf } from "../../model/together.js";

@@ -5,10 +5,10 @@
  * its last lease has expired, and every membership from before its removal has ended. A new leader counts both from
  * when it first sees the removal. A gate that is still bypassed (H6) stays so, as if its host had never had an agent.
  */
-import { removedHolders } from "../../model/agent-faults.js";
+import { removedHolders } from "../../model/agents/agent-faults.js";
+import { compareVersions, failsafeOf, type MembershipVersion } from "../../model/agents/failsafe.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { compareVersions, failsafeOf, type MembershipVersion } from "../../model/failsafe.js";
-import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { FailsafeMembers } from "./failsafe-members.js";

@@ -10,12 +10,12 @@
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
 import { type AdminResponse, refuse } from "../../model/admin.js";
-import type { Command } from "../../model/command.js";
 import type { GroupConfig } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
+import type { Command } from "../../model/log/command.js";
 import { memberByNode } from "../../model/members.js";
-import { currentFaults, type RecordedPreflight } from "../../model/readiness.js";
 import type { GroupState, State, StepRecord } from "../../model/state.js";
+import { currentFaults, type RecordedPreflight } from "../../model/status/readiness.js";
 import { isUnreadable, lacksMeans, type StepName } from "../../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../../model/turns.js";
 import type { ProgressStatus } from "../../raft/types.js";

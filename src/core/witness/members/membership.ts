@@ -4,7 +4,7 @@
  */
 
 import type { NodeId, WitnessId } from "../../base/ids.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { logVersionOf } from "../../model/log/log-version.js";
 import { isUnderMaintenance } from "../../model/maintenance.js";
 import { diskHolder } from "../../model/members.js";
 import type { State } from "../../model/state.js";

@@ -2,7 +2,7 @@
  * Watches this witness's disk. A quiet cluster writes nothing to its log, so without a regular test a full or stalled
  * disk would first show during a failover.
  */
-import { DISK_FAULT } from "../../model/readiness.js";
+import { DISK_FAULT } from "../../model/status/readiness.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** Interval between warnings about an ongoing anomaly. */

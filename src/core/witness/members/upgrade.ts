@@ -1,5 +1,5 @@
 /**
- * Which log version each member can read, and the leader's part in an upgrade (model/log-version.ts).
+ * Which log version each member can read, and the leader's part in an upgrade (model/log/log-version.ts).
  *
  * Each message states what its sender can read. The leader raises the log version when every member was heard from
  * recently and can read the next one: this includes learners, and a member that is down blocks the upgrade, because it
@@ -7,8 +7,8 @@
  */
 import { type NodeId, nodeId, type WitnessId } from "../../base/ids.js";
 import { type Refusal, refuse } from "../../model/admin.js";
-import type { Command } from "../../model/command.js";
-import { logVersionOf } from "../../model/log-version.js";
+import type { Command } from "../../model/log/command.js";
+import { logVersionOf } from "../../model/log/log-version.js";
 import type { Member } from "../../model/members.js";
 import type { WitnessContext } from "../witness-context.js";
 

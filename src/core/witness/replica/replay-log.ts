@@ -1,7 +1,7 @@
 /**
  * Replays a log into a state without a running witness, for the survivor of a lost majority.
  */
-import { decodeEnvelopes } from "../../model/command-codec.js";
+import { decodeEnvelopes } from "../../model/log/command-codec.js";
 import type { State } from "../../model/state.js";
 import { decodeConfChange, isConfChange } from "../../raft/raft.js";
 import type { Entry } from "../../raft/types.js";

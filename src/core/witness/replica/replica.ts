@@ -26,9 +26,14 @@ import {
   type WitnessId,
 } from "../../base/ids.js";
 import { utf8Length } from "../../base/utf8.js";
-import type { Envelope } from "../../model/command.js";
-import { decodeEnvelopes, encodeEnvelope, envelopeText, joinEnvelopes } from "../../model/command-codec.js";
-import { logVersionOf, type Release } from "../../model/log-version.js";
+import type { Envelope } from "../../model/log/command.js";
+import {
+  decodeEnvelopes,
+  encodeEnvelope,
+  envelopeText,
+  joinEnvelopes,
+} from "../../model/log/command-codec.js";
+import { logVersionOf, type Release } from "../../model/log/log-version.js";
 import { memberByNode } from "../../model/members.js";
 import { EMPTY_STATE, type State } from "../../model/state.js";
 import {

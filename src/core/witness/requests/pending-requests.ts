@@ -12,7 +12,7 @@ import { assert } from "../../base/assert.js";
 import type { LogIndex, Term, WitnessId } from "../../base/ids.js";
 import { type AdminResponse, type Refusal, refuse, type WriteRequest } from "../../model/admin.js";
 import { isSafeToRetry } from "../../model/code.js";
-import type { Command } from "../../model/command.js";
+import type { Command } from "../../model/log/command.js";
 import type { SessionKey, WriteOutcome } from "../../model/state.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import type { WitnessContext } from "../witness-context.js";

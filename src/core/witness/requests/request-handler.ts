@@ -17,14 +17,14 @@ import {
   type StatusFilter,
   type WriteRequest,
 } from "../../model/admin.js";
-import type { Command } from "../../model/command.js";
-import type { LiveStatus } from "../../model/failsafe-status.js";
+import type { LiveStatus } from "../../model/agents/failsafe-status.js";
+import type { Command } from "../../model/log/command.js";
 import {
   DATA_VERSION,
   logVersionOf,
   MEMBER_SERVERS_VERSION,
   WRITE_CONDITIONS_VERSION,
-} from "../../model/log-version.js";
+} from "../../model/log/log-version.js";
 import { votersOf } from "../../model/members.js";
 import type { State } from "../../model/state.js";
 import type { TakeoverRequest } from "../../model/takeover.js";

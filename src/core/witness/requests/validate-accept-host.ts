@@ -1,8 +1,8 @@
 /** Validates an operator's word that a new machine replaces an agent's former one (docs/internals/protocol.md, M1). */
 import { type Refusal, refuse, type WriteRequest } from "../../model/admin.js";
-import type { AgentCommand } from "../../model/agent-faults.js";
+import type { AgentCommand } from "../../model/agents/agent-faults.js";
+import { agentsAt } from "../../model/agents/lease.js";
 import type { GroupConfig } from "../../model/config.js";
-import { agentsAt } from "../../model/lease.js";
 import type { AgentProcesses } from "../leases/agent-processes.js";
 
 export type Newcomers = Pick<AgentProcesses, "unconfirmed" | "naming">;

@@ -1,12 +1,12 @@
 /** Validates `pointsman leave` against what the leader hears from the agents. */
 import { type LeaveWrite, type Refusal, refuse } from "../../model/admin.js";
-import type { AgentReport } from "../../model/agent.js";
-import { straysOf } from "../../model/agent-faults.js";
-import type { Command } from "../../model/command.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import { straysOf } from "../../model/agents/agent-faults.js";
+import { holdersOf, siteInGroup } from "../../model/agents/lease.js";
+import { hasLeftAsPrimary, leaveOf, roleIn, whyAgentStays } from "../../model/agents/leave.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { holdersOf, siteInGroup } from "../../model/lease.js";
-import { hasLeftAsPrimary, leaveOf, roleIn, whyAgentStays } from "../../model/leave.js";
+import type { Command } from "../../model/log/command.js";
 import type { GroupState, State } from "../../model/state.js";
 import { leaveRefusal } from "../../state-machine/apply-leave.js";
 

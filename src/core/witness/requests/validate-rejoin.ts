@@ -1,7 +1,12 @@
 /** Validates an operator's requests about a database that has diverged or gone back in time. */
 import { type Refusal, refuse, type WriteRequest } from "../../model/admin.js";
-import { type DataCommand, type DataSource, type DataStatus, isSourceInDoubt } from "../../model/data.js";
-import { describeBehind, describeDiverged, describeWaiting } from "../../model/data-text.js";
+import {
+  type DataCommand,
+  type DataSource,
+  type DataStatus,
+  isSourceInDoubt,
+} from "../../model/database/data.js";
+import { describeBehind, describeDiverged, describeWaiting } from "../../model/database/text.js";
 import { runningPlan } from "../../model/group.js";
 import type { GroupState } from "../../model/state.js";
 

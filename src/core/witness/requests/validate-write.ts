@@ -18,19 +18,19 @@ import {
   unknownGroupText,
   type WriteRequest,
 } from "../../model/admin.js";
-import { removedHolders, straysOf } from "../../model/agent-faults.js";
-import type { Command } from "../../model/command.js";
+import { removedHolders, straysOf } from "../../model/agents/agent-faults.js";
+import { hasUnknownFailsafe } from "../../model/agents/failsafe.js";
+import type { LiveStatus } from "../../model/agents/failsafe-status.js";
+import { describeLeave } from "../../model/agents/leave.js";
 import type { ClusterConfig } from "../../model/config.js";
-import { hasUnknownFailsafe } from "../../model/failsafe.js";
-import type { LiveStatus } from "../../model/failsafe-status.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
-import { describeLeave } from "../../model/leave.js";
+import type { Command } from "../../model/log/command.js";
 import {
   AGENT_FAULTS_VERSION,
   DOWN_SITE_VERSION,
   FAILSAFE_VERSION,
   logVersionOf,
-} from "../../model/log-version.js";
+} from "../../model/log/log-version.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
 import { previewSteps } from "../../plan/plan.js";

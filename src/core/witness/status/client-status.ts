@@ -9,6 +9,11 @@
  * proves nothing about either. It replaces only the site's own checks. The leader logs outages and their ends.
  */
 import { memoize } from "../../base/memoize.js";
+import type { LiveStatus } from "../../model/agents/failsafe-status.js";
+import { findGroup, type GroupConfig, majority } from "../../model/config.js";
+import { lookup } from "../../model/group.js";
+import { logVersionOf, SERVICE_PARTS_VERSION } from "../../model/log/log-version.js";
+import type { GroupState, State } from "../../model/state.js";
 import {
   blamedPart,
   type ClientStatus,
@@ -18,12 +23,7 @@ import {
   outageText,
   PART_CHECKS,
   PLANNED_MS,
-} from "../../model/clients.js";
-import { findGroup, type GroupConfig, majority } from "../../model/config.js";
-import type { LiveStatus } from "../../model/failsafe-status.js";
-import { lookup } from "../../model/group.js";
-import { logVersionOf, SERVICE_PARTS_VERSION } from "../../model/log-version.js";
-import type { GroupState, State } from "../../model/state.js";
+} from "../../model/status/clients.js";
 import type { Observer } from "../views/observer.js";
 import type { WitnessContext } from "../witness-context.js";
 import { ClientVotes } from "./client-votes.js";

@@ -6,15 +6,15 @@
  */
 import type { WitnessId } from "../../base/ids.js";
 import type { ClientWatch, Detector } from "../../health/health.js";
+import { probeText } from "../../model/config.js";
+import { lookup } from "../../model/group.js";
 import {
   blamedPart,
   type ClientStatus,
   clientKey,
   EXPECTED_FAILURES,
   failureText,
-} from "../../model/clients.js";
-import { probeText } from "../../model/config.js";
-import { lookup } from "../../model/group.js";
+} from "../../model/status/clients.js";
 import type { ClientProbes } from "../views/client-probes.js";
 import type { HeldRestarts } from "../views/held-restarts.js";
 import type { Observer } from "../views/observer.js";

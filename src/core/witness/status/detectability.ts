@@ -9,10 +9,10 @@ import {
   targetKey,
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { isNoVerdictOn } from "../../model/legacy-text.js";
 import type { TargetVerdict } from "../../model/observation.js";
-import { type Obstacle, PRIMARY_UNKNOWN } from "../../model/readiness.js";
 import type { State } from "../../model/state.js";
+import { isNoVerdictOn } from "../../model/status/legacy-text.js";
+import { type Obstacle, PRIMARY_UNKNOWN } from "../../model/status/readiness.js";
 import { type PolicyInput, siteBecause } from "../../policy/policy.js";
 
 /** Why a failure of the primary might start no failover; null if it would. `left`: the witnesses at other sites. */

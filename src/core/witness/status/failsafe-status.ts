@@ -6,24 +6,24 @@
  * raises no warning.
  */
 import { shortened } from "../../base/shortened.js";
-import { targetKey } from "../../model/config.js";
 import {
   compareVersions,
   type FailsafeMember,
   failsafeOf,
   hasUnknownFailsafe,
-} from "../../model/failsafe.js";
+} from "../../model/agents/failsafe.js";
 import type {
   AgentFailsafe,
   FailsafeStatus,
   LiveStatus,
   PromiseStatus,
-} from "../../model/failsafe-status.js";
+} from "../../model/agents/failsafe-status.js";
+import { agentsAt, agentTarget, holdersOf, leaseTerms } from "../../model/agents/lease.js";
+import { targetKey } from "../../model/config.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { agentsAt, agentTarget, holdersOf, leaseTerms } from "../../model/lease.js";
-import { FAILSAFE_VERSION, logVersionOf } from "../../model/log-version.js";
-import type { Obstacle } from "../../model/readiness.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { State } from "../../model/state.js";
+import type { Obstacle } from "../../model/status/readiness.js";
 import type { PolicyInput } from "../../policy/policy.js";
 
 /** After a switch, the leader has this many leases to commit failsafe members before their absence is a fault. */

@@ -6,6 +6,7 @@ import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
 import { expectedSilenceMs } from "../../health/health.js";
+import { leaseTerms } from "../../model/agents/lease.js";
 import {
   type ClusterConfig,
   cacheSeconds,
@@ -14,10 +15,9 @@ import {
   isSingleProbe,
   type TargetConfig,
 } from "../../model/config.js";
-import { leaseTerms } from "../../model/lease.js";
 import { readMove, switchMsOf } from "../../model/move.js";
-import type { Outage } from "../../model/readiness.js";
 import type { GroupState } from "../../model/state.js";
+import type { Outage } from "../../model/status/readiness.js";
 import { failoverBound } from "./failover-bound.js";
 
 /** Number of recent moves considered. */

@@ -5,11 +5,11 @@
  * affected by an event or waiting on a timer are checked.
  */
 import type { GroupConfig } from "../../model/config.js";
-import { REJOIN_WAITS } from "../../model/data.js";
+import { REJOIN_WAITS } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
-import { offersDiscard } from "../../model/legacy-text.js";
-import { logVersionOf, READINESS_SINCE_VERSION } from "../../model/log-version.js";
-import { type Obstacle, PRIMARY_UNKNOWN, type Readiness } from "../../model/readiness.js";
+import { logVersionOf, READINESS_SINCE_VERSION } from "../../model/log/log-version.js";
+import { offersDiscard } from "../../model/status/legacy-text.js";
+import { type Obstacle, PRIMARY_UNKNOWN, type Readiness } from "../../model/status/readiness.js";
 import { policyInputOf } from "../policy-input.js";
 import type { WitnessContext } from "../witness-context.js";
 import { readinessOf } from "./readiness.js";

@@ -9,23 +9,25 @@
 import type { SiteId, WitnessId } from "../../base/ids.js";
 import { shortened } from "../../base/shortened.js";
 import { isUnheard } from "../../health/health.js";
-import { removedHolders } from "../../model/agent-faults.js";
+import { removedHolders } from "../../model/agents/agent-faults.js";
+import { awaitedHolders } from "../../model/agents/failsafe.js";
+import type { LiveStatus } from "../../model/agents/failsafe-status.js";
+import { agentsAt, agentTarget, leaseTerms } from "../../model/agents/lease.js";
+import { describeLeave, whyDatabaseHoldsUp } from "../../model/agents/leave.js";
 import { type GroupConfig, majority, targetKey } from "../../model/config.js";
-import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/data.js";
-import { awaitedHolders } from "../../model/failsafe.js";
-import type { LiveStatus } from "../../model/failsafe-status.js";
+import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/database/data.js";
+import { awaitedCopies } from "../../model/database/unbuilt-standby.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
-import { agentsAt, agentTarget, leaseTerms } from "../../model/lease.js";
-import { describeLeave, whyDatabaseHoldsUp } from "../../model/leave.js";
 import {
   AGENT_FAULTS_VERSION,
   logVersionOf,
   PRIMARY_UNKNOWN_VERSION,
   READINESS_SINCE_VERSION,
-} from "../../model/log-version.js";
+} from "../../model/log/log-version.js";
 import { isUnderMaintenance } from "../../model/maintenance.js";
 import type { TargetVerdict } from "../../model/observation.js";
 import { primaryChecks } from "../../model/primary-checks.js";
+import type { State } from "../../model/state.js";
 import {
   currentFaults,
   type Fault,
@@ -37,12 +39,10 @@ import {
   PRIMARY_UNKNOWN,
   type Readiness,
   stopsFailover,
-} from "../../model/readiness.js";
-import type { State } from "../../model/state.js";
+} from "../../model/status/readiness.js";
 import { isOutOfReach, lacksMeans } from "../../model/step.js";
 import { formerVoters } from "../../model/takeover.js";
 import { TRIES_OF_ONE } from "../../model/turns.js";
-import { awaitedCopies } from "../../model/unbuilt-standby.js";
 import { attemptsOf } from "../../plan/plan.js";
 import {
   asIfEnabled,

@@ -13,17 +13,17 @@ import type {
   StatusFilter,
   StatusReport,
 } from "../../model/admin.js";
+import { withoutOldGaps } from "../../model/agents/gap.js";
+import { leaseTerms } from "../../model/agents/lease.js";
 import { type ClusterConfig, cacheSeconds } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
-import { type DataStatus, mayHaveLost } from "../../model/data.js";
-import { withoutOldGaps } from "../../model/gap.js";
+import { type DataStatus, mayHaveLost } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
-import { leaseTerms } from "../../model/lease.js";
 import { keepsMoves, movesOf } from "../../model/move.js";
 import { countEvents, type ReceiverReport } from "../../model/notify.js";
 import type { SiteVerdict } from "../../model/observation.js";
 import type { State } from "../../model/state.js";
-import { type Candidate, filteredStatus, NO_GROUPS } from "../../model/status-filter.js";
+import { type Candidate, filteredStatus, NO_GROUPS } from "../../model/status/status-filter.js";
 import { setOf } from "../../model/together.js";
 import {
   asIfEnabled,

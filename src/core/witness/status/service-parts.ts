@@ -6,19 +6,19 @@
  */
 import type { SiteId } from "../../base/ids.js";
 import { type DataWatch, type Detector, evaluateSite } from "../../health/health.js";
-import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
-import { INTERRUPTING, type ServicePart } from "../../model/clients.js";
+import type { AgentGroupReport, AgentReport } from "../../model/agents/agent.js";
+import { failsafeOf } from "../../model/agents/failsafe.js";
+import { listedAgents } from "../../model/agents/known-agents.js";
+import { agentsAt, agentTarget, leaseTerms, needsOneAgent } from "../../model/agents/lease.js";
 import { type GroupConfig, targetKey } from "../../model/config.js";
-import { writesOf } from "../../model/data-writable.js";
-import { failsafeOf } from "../../model/failsafe.js";
+import { writesOf } from "../../model/database/writable.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { listedAgents } from "../../model/known-agents.js";
-import { agentsAt, agentTarget, leaseTerms, needsOneAgent } from "../../model/lease.js";
-import { isMisdirected } from "../../model/legacy-text.js";
 import type { SiteVerdict, TargetVerdict } from "../../model/observation.js";
 import { isServiceExpected, primaryChecks } from "../../model/primary-checks.js";
-import { currentFaults } from "../../model/readiness.js";
 import type { GroupState } from "../../model/state.js";
+import { INTERRUPTING, type ServicePart } from "../../model/status/clients.js";
+import { isMisdirected } from "../../model/status/legacy-text.js";
+import { currentFaults } from "../../model/status/readiness.js";
 import { claimsOf } from "../leases/agent-faults.js";
 import type { FailureAges } from "../views/failure-ages.js";
 import type { Observer } from "../views/observer.js";

@@ -1,13 +1,13 @@
 /** Says why Pointsman itself keeps a group's clients out, and which command lets them in again. */
 import type { SiteId } from "../../base/ids.js";
 import type { DataWatch, Detector } from "../../health/health.js";
-import type { AgentGroupReport } from "../../model/agent.js";
+import type { AgentGroupReport } from "../../model/agents/agent.js";
+import { hasUnknownFailsafe } from "../../model/agents/failsafe.js";
+import { agentsAt } from "../../model/agents/lease.js";
+import { awaitedAgents } from "../../model/agents/leave.js";
 import type { GroupConfig } from "../../model/config.js";
-import { describeBehind } from "../../model/data-text.js";
-import { hasUnknownFailsafe } from "../../model/failsafe.js";
+import { describeBehind } from "../../model/database/text.js";
 import { isLastPlanFailed, lookup, runningPlan } from "../../model/group.js";
-import { agentsAt } from "../../model/lease.js";
-import { awaitedAgents } from "../../model/leave.js";
 import type { GroupState } from "../../model/state.js";
 import { policyInputOf } from "../policy-input.js";
 import type { WitnessContext } from "../witness-context.js";

@@ -4,7 +4,7 @@
  */
 import { memoize } from "../../base/memoize.js";
 import { holdDueAtMs } from "../../model/hold.js";
-import { HOLD_TIMES_VERSION, logVersionOf } from "../../model/log-version.js";
+import { HOLD_TIMES_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 

@@ -6,8 +6,8 @@
  * or considered fenced before it is committed.
  */
 import { logIndex } from "../../base/ids.js";
-import { type Command, groupOfCommand } from "../../model/command.js";
 import { currentStep, runningPlan } from "../../model/group.js";
+import { type Command, groupOfCommand } from "../../model/log/command.js";
 import type { GroupState } from "../../model/state.js";
 import { isPlanned } from "../../model/together.js";
 import { apply } from "../../state-machine/apply.js";

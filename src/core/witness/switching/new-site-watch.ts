@@ -1,8 +1,8 @@
 /** What the leader itself knows about the site that a plan moves to (plan/new-site.ts). */
 import type { Epoch } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
+import { agentsAt, agentTarget, needsOneAgent } from "../../model/agents/lease.js";
 import { majority, type TargetKey, targetKey } from "../../model/config.js";
-import { agentsAt, agentTarget, needsOneAgent } from "../../model/lease.js";
 import type { Plan } from "../../model/state.js";
 import type { NewSiteCheck } from "../../plan/plan.js";
 import { hasOtherCandidate, type PolicyInput, whyFenceWaits, whyUnfit } from "../../policy/policy.js";

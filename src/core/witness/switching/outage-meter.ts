@@ -1,5 +1,5 @@
 /**
- * Measures a move's time without service (model/move-outage.ts). No decision depends on it.
+ * Measures a move's time without service (model/status/move-outage.ts). No decision depends on it.
  *
  * The start is fixed with the first step that changes anything, because later evidence misleads: the old service may be
  * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds, and so does
@@ -10,6 +10,7 @@
 import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
 import { type Detector, evaluateSite, type Lapse } from "../../health/health.js";
+import { agentsAt, leaseTerms, needsOneAgent } from "../../model/agents/lease.js";
 import {
   type ClusterConfig,
   cacheSeconds,
@@ -20,12 +21,11 @@ import {
   targetKey,
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { agentsAt, leaseTerms, needsOneAgent } from "../../model/lease.js";
-import { logVersionOf, OUTAGE_VERSION } from "../../model/log-version.js";
+import { logVersionOf, OUTAGE_VERSION } from "../../model/log/log-version.js";
 import { hasActed, type Move, type MoveStep, movesOf } from "../../model/move.js";
-import { formerTtlLeftMs, type MoveOutage } from "../../model/move-outage.js";
 import { leavesFailedSite } from "../../model/primary-checks.js";
 import type { GroupState, Plan, StepRecord } from "../../model/state.js";
+import { formerTtlLeftMs, type MoveOutage } from "../../model/status/move-outage.js";
 import { comesAfter, setOf } from "../../model/together.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { GapRecords } from "../leases/gap-records.js";

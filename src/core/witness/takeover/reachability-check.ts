@@ -6,8 +6,8 @@
  */
 
 import { type NodeId, nodeId, type WitnessId } from "../../base/ids.js";
-import type { AgentReport } from "../../model/agent.js";
-import { grantorWaitMs, leaseTerms } from "../../model/lease.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import { grantorWaitMs, leaseTerms } from "../../model/agents/lease.js";
 import { votersOf } from "../../model/members.js";
 import { EMPTY_STATE, type State } from "../../model/state.js";
 import type { ReachabilityReply } from "../../model/takeover.js";

@@ -2,11 +2,11 @@
 
 import type { SiteId } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
-import type { AgentReport } from "../../model/agent.js";
-import type { AgentFault } from "../../model/agent-faults.js";
+import type { AgentReport } from "../../model/agents/agent.js";
+import type { AgentFault } from "../../model/agents/agent-faults.js";
+import { knownAgents } from "../../model/agents/known-agents.js";
+import { agentsAt } from "../../model/agents/lease.js";
 import { lookup } from "../../model/group.js";
-import { knownAgents } from "../../model/known-agents.js";
-import { agentsAt } from "../../model/lease.js";
 import type { State, WitnessRecord } from "../../model/state.js";
 import { isUpForAll, type PolicyInput } from "../../policy/policy.js";
 import type { TakeoverOptions } from "../../state-machine/takeover.js";

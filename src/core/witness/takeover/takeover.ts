@@ -9,13 +9,13 @@ import type { SiteId } from "../../base/ids.js";
 import { shortened } from "../../base/shortened.js";
 import type { Detector } from "../../health/health.js";
 import { type AdminResponse, type Refusal, refuse } from "../../model/admin.js";
-import { straysOf } from "../../model/agent-faults.js";
+import { straysOf } from "../../model/agents/agent-faults.js";
+import { hasUnknownFailsafe } from "../../model/agents/failsafe.js";
+import { knownAgents } from "../../model/agents/known-agents.js";
+import { agentsAt, grantorWaitMs } from "../../model/agents/lease.js";
 import type { ClusterConfig } from "../../model/config.js";
-import { lossClause } from "../../model/data-text.js";
-import { hasUnknownFailsafe } from "../../model/failsafe.js";
+import { lossClause } from "../../model/database/text.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
-import { knownAgents } from "../../model/known-agents.js";
-import { agentsAt, grantorWaitMs } from "../../model/lease.js";
 import { memberOf, votersOf } from "../../model/members.js";
 import type { State } from "../../model/state.js";
 import type {

@@ -1,7 +1,7 @@
 /** Relays the beats this witness received to the other witnesses, so that a beat needs to reach only one of them. */
 import type { Detector } from "../../health/health.js";
 import { BEAT_AGES_MAX } from "../../model/heartbeat.js";
-import { BEATS_SINCE_VERSION, logVersionOf } from "../../model/log-version.js";
+import { BEATS_SINCE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { WitnessContext } from "../witness-context.js";
 
 type Context = Pick<WitnessContext, "self" | "state" | "monoMs" | "timings" | "send">;

@@ -4,7 +4,6 @@
  */
 import { nextFraction, randomState } from "../../base/random.js";
 import { ClientWatch, type Detector, ProbePace } from "../../health/health.js";
-import { clientKey, type ExpectedFailure, PLANNED_MS } from "../../model/clients.js";
 import {
   type ClusterConfig,
   cacheSeconds,
@@ -14,9 +13,10 @@ import {
   type TargetKey,
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { isDrill } from "../../model/legacy-text.js";
 import type { Observation, ProbeResult } from "../../model/observation.js";
 import { isZoneRoute } from "../../model/route.js";
+import { clientKey, type ExpectedFailure, PLANNED_MS } from "../../model/status/clients.js";
+import { isDrill } from "../../model/status/legacy-text.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** Added to a TTL, for secondary name servers and neighbour caches. Unit: ms. */

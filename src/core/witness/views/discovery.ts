@@ -4,8 +4,8 @@
  * one of them may lack the key or connectivity. The results reach the leader in their views.
  */
 import type { Detector } from "../../health/health.js";
+import { agentsAt } from "../../model/agents/lease.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../model/config.js";
-import { agentsAt } from "../../model/lease.js";
 import type { Discovery, ServingSign } from "../../model/observation.js";
 import type { WitnessContext } from "../witness-context.js";
 

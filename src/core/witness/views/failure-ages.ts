@@ -5,9 +5,9 @@
  */
 import { memoize } from "../../base/memoize.js";
 import { type Detector, evaluateTarget } from "../../health/health.js";
+import { agentTarget } from "../../model/agents/lease.js";
 import type { TargetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { agentTarget } from "../../model/lease.js";
 import type { WitnessRecord } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 

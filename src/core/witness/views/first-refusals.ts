@@ -6,9 +6,9 @@
  * waits for that (health/unheard.ts).
  */
 import type { Detector } from "../../health/health.js";
+import { agentsAt, watchedOf } from "../../model/agents/lease.js";
 import { findGroup, groupOfTarget, type TargetKey } from "../../model/config.js";
-import { agentsAt, watchedOf } from "../../model/lease.js";
-import { logVersionOf, PROBE_AGAIN_VERSION } from "../../model/log-version.js";
+import { logVersionOf, PROBE_AGAIN_VERSION } from "../../model/log/log-version.js";
 import { PROBE_AGAIN_MAX } from "../../model/observation.js";
 import type { WitnessContext } from "../witness-context.js";
 

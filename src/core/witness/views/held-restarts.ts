@@ -5,7 +5,7 @@
  */
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
-import type { DataFacts } from "../../model/data.js";
+import type { DataFacts } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
 import type { WitnessContext } from "../witness-context.js";
 

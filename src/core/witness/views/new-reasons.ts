@@ -6,9 +6,9 @@
  */
 import type { LogIndex } from "../../base/ids.js";
 import type { TargetKey } from "../../model/config.js";
-import { withoutCounters, withoutLatestResults } from "../../model/legacy-text.js";
 import { type GroupView, isSameOpinion, type Observation } from "../../model/observation.js";
 import type { WitnessRecord } from "../../model/state.js";
+import { withoutCounters, withoutLatestResults } from "../../model/status/legacy-text.js";
 
 const SCAN_EVERY_MS = 1000;
 /** New numbers have their own, slower pace, so that they do not delay new words. */

@@ -1,8 +1,8 @@
 /** Everything that a witness sees: it schedules the probes, forms its own view, and exchanges views with its peers. */
 import { DataWatch, Detector, wasLastDown } from "../../health/health.js";
-import type { AgentReply } from "../../model/agent.js";
-import { isClientKey } from "../../model/clients.js";
+import type { AgentReply } from "../../model/agents/agent.js";
 import { lookup, runningPlan } from "../../model/group.js";
+import { isClientKey } from "../../model/status/clients.js";
 import type { Input } from "../contract.js";
 import type { WitnessContext } from "../witness-context.js";
 import { BeatRelay } from "./beat-relay.js";

@@ -7,7 +7,7 @@
 
 import { type Epoch, epoch, type SiteId } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
-import { clientKey } from "../../model/clients.js";
+import { agentsAt, stopMsOf } from "../../model/agents/lease.js";
 import {
   type ClusterConfig,
   findGroup,
@@ -17,8 +17,9 @@ import {
   targetKey,
 } from "../../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../../model/group.js";
-import { agentsAt, stopMsOf } from "../../model/lease.js";
 import type { ProbeResult } from "../../model/observation.js";
+import type { GroupState } from "../../model/state.js";
+import { clientKey } from "../../model/status/clients.js";
 import {
   cutFaultText,
   DISK_FAULT,
@@ -29,8 +30,7 @@ import {
   type PreflightResult,
   SERVICE_CERTIFICATE,
   worstFaults,
-} from "../../model/readiness.js";
-import type { GroupState } from "../../model/state.js";
+} from "../../model/status/readiness.js";
 import { lacksMeans, mayPass } from "../../model/step.js";
 import type { WitnessContext } from "../witness-context.js";
 

@@ -8,12 +8,12 @@
  */
 import type { WitnessId } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
+import { allWatched, watchedOf } from "../../model/agents/lease.js";
 import { type ClusterConfig, findGroup } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { allWatched, watchedOf } from "../../model/lease.js";
-import { logVersionOf, VIEW_PARTS_VERSION } from "../../model/log-version.js";
+import { logVersionOf, VIEW_PARTS_VERSION } from "../../model/log/log-version.js";
 import type { Observation, ViewContent, ViewRequest } from "../../model/observation.js";
-import type { Preflight } from "../../model/readiness.js";
+import type { Preflight } from "../../model/status/readiness.js";
 import type { HeardView } from "../../policy/policy.js";
 import type { PeerMessage } from "../contract.js";
 import type { WitnessContext } from "../witness-context.js";

@@ -11,7 +11,6 @@
  * Invariant: however parts are lost, duplicated or reordered, the receiver only ever holds a view that the sender had.
  */
 
-import { isClientKey } from "../../model/clients.js";
 import {
   type GroupView,
   isSameOpinion,
@@ -21,7 +20,8 @@ import {
   type ViewPart,
   type ViewRequest,
 } from "../../model/observation.js";
-import { isSamePreflight } from "../../model/readiness.js";
+import { isClientKey } from "../../model/status/clients.js";
+import { isSamePreflight } from "../../model/status/readiness.js";
 
 /** More groups than any configuration has. Groups beyond this limit are dropped. */
 const GROUPS_MAX = 65_536;

@@ -7,11 +7,11 @@
  * leader began to listen.
  */
 import type { WitnessId } from "../../base/ids.js";
-import type { Command } from "../../model/command.js";
+import { watchedOf } from "../../model/agents/lease.js";
 import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { watchedOf } from "../../model/lease.js";
-import { FAULT_FACTS_VERSION, logVersionOf, READINESS_SINCE_VERSION } from "../../model/log-version.js";
+import type { Command } from "../../model/log/command.js";
+import { FAULT_FACTS_VERSION, logVersionOf, READINESS_SINCE_VERSION } from "../../model/log/log-version.js";
 import {
   type Discovery,
   type GroupView,
@@ -23,8 +23,8 @@ import {
   type ViewPart,
   type ViewRequest,
 } from "../../model/observation.js";
-import { isDiskFault, isSamePreflight, type Preflight, UNCHECKED } from "../../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../../model/state.js";
+import { isDiskFault, isSamePreflight, type Preflight, UNCHECKED } from "../../model/status/readiness.js";
 import type { HeardView } from "../../policy/policy.js";
 import { NewReasons } from "./new-reasons.js";
 import { isSameContent, type JoinedView, ViewJoiner } from "./view-parts.js";

@@ -1,5 +1,5 @@
 /** How an `alertmanager` check is stored. */
-import { list, pair, text } from "../../../core/model/shape.js";
+import { list, pair, text } from "../../../core/model/log/shape.js";
 import { type CheckSpec, hostOfUrl, type Monitor, monitorFields, secretOfMonitor } from "../spec.js";
 
 /** Fails while an alert of that name, with all of these labels, fires and is not silenced. */

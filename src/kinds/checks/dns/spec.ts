@@ -1,5 +1,5 @@
 /** How a `dns` check is stored. */
-import { count, list, oneOf, text } from "../../../core/model/shape.js";
+import { count, list, oneOf, text } from "../../../core/model/log/shape.js";
 import { addressText } from "../../spec.js";
 import type { CheckSpec } from "../spec.js";
 

@@ -1,5 +1,5 @@
 /** How an `exec` check is stored. */
-import { count, list, optional, since, text } from "../../../core/model/shape.js";
+import { count, list, optional, since, text } from "../../../core/model/log/shape.js";
 import type { CheckSpec } from "../spec.js";
 
 export interface ExecProbe {

@@ -1,5 +1,5 @@
 /** How a `grpc` check is stored. */
-import { count, orNull, text } from "../../../core/model/shape.js";
+import { count, orNull, text } from "../../../core/model/log/shape.js";
 import { addressText } from "../../spec.js";
 import { type CheckSpec, type ProbeTls, probeTls } from "../spec.js";
 

@@ -1,5 +1,5 @@
 /** How an `http` check is stored. */
-import { count, list, orNull, pair, scalar, text, union } from "../../../core/model/shape.js";
+import { count, list, orNull, pair, scalar, text, union } from "../../../core/model/log/shape.js";
 import { type CheckSpec, hostOfUrl, type ProbeTls, probeTls } from "../spec.js";
 
 export interface HttpProbe {

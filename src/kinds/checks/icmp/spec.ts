@@ -1,5 +1,5 @@
 /** How an `icmp` check is stored. */
-import { text } from "../../../core/model/shape.js";
+import { text } from "../../../core/model/log/shape.js";
 import type { CheckSpec } from "../spec.js";
 
 export interface IcmpProbe {

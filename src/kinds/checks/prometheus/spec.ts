@@ -1,5 +1,5 @@
 /** How a `prometheus` check is stored. */
-import { amount, finite, orNull, text } from "../../../core/model/shape.js";
+import { amount, finite, orNull, text } from "../../../core/model/log/shape.js";
 import { type CheckSpec, hostOfUrl, type Monitor, monitorFields, secretOfMonitor } from "../spec.js";
 
 /** Fails while a value of the query is above `above` or below `below`; null: no such limit. */

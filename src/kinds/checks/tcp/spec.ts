@@ -1,5 +1,5 @@
 /** How a `tcp` check is stored. */
-import { count, optional, since, text } from "../../../core/model/shape.js";
+import { count, optional, since, text } from "../../../core/model/log/shape.js";
 import { addressText } from "../../spec.js";
 import { type CheckSpec, type ProbeTls, probeTls } from "../spec.js";
 

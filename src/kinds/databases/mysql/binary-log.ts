@@ -4,7 +4,7 @@
  */
 import { realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import type { Branch } from "../../../core/model/data-history.js";
+import type { Branch } from "../../../core/model/database/history.js";
 import { readPart } from "../directory.js";
 import { countByOrigin, isWithin } from "./gtids.js";
 import type { Server } from "./server.js";

@@ -1,6 +1,6 @@
 /** Finds what the server lacks for a failover and a rejoin. Each host tries its own login at all the others. */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { DatabaseError } from "../error.js";

@@ -1,8 +1,8 @@
 /** MySQL and MariaDB with GTID replication. */
 import { dirname, resolve } from "node:path";
-import type { DataFacts } from "../../../core/model/data.js";
-import type { Branch, DataHistory } from "../../../core/model/data-history.js";
-import { type HostFault, isCaution } from "../../../core/model/readiness.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
+import type { Branch, DataHistory } from "../../../core/model/database/history.js";
+import { type HostFault, isCaution } from "../../../core/model/status/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { examineDisks } from "../disks.js";

@@ -1,5 +1,5 @@
 /** Measures what a server contains: one branch for each server that has written any of it. */
-import { BRANCHES_MAX, type DataHistory } from "../../../core/model/data-history.js";
+import { BRANCHES_MAX, type DataHistory } from "../../../core/model/database/history.js";
 import { count, countByOrigin, impliedBy, latest } from "./gtids.js";
 import type { Mark } from "./server.js";
 import type { State } from "./state.js";

@@ -1,7 +1,7 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 import { isDeepStrictEqual } from "node:util";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Branch, DataHistory } from "../../../core/model/data-history.js";
+import type { Branch, DataHistory } from "../../../core/model/database/history.js";
 import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";

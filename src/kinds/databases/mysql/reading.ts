@@ -1,7 +1,7 @@
 /** Turns the server's state into the core's facts. The timeline is the site in whose binary log the position is. */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts, Follower } from "../../../core/model/data.js";
-import { withFingerprint } from "../../../core/model/data-history.js";
+import type { DataFacts, Follower } from "../../../core/model/database/data.js";
+import { withFingerprint } from "../../../core/model/database/history.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { addressOf } from "../hosts.js";

@@ -2,7 +2,7 @@
 import { realpath, rm } from "node:fs/promises";
 import { relative, resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Branch } from "../../../core/model/data-history.js";
+import type { Branch } from "../../../core/model/database/history.js";
 import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import type { HostPort } from "../../../io/net/host-port.js";

@@ -1,7 +1,7 @@
 /** What a server, here or at another site, says about itself in one round trip. */
 import { dirname, join } from "node:path";
 import { type SiteId, siteId } from "../../../core/base/ids.js";
-import { LOG_FILE_BYTES } from "../../../core/model/data.js";
+import { LOG_FILE_BYTES } from "../../../core/model/database/data.js";
 import { addressOf } from "../hosts.js";
 import { withoutSkipped } from "./gtids.js";
 import type { Server } from "./server.js";

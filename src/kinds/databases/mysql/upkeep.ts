@@ -1,6 +1,6 @@
 /** Work outside a switch: scheduled events, and the agent's settings that somebody else has changed. */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { listed } from "../differences.js";

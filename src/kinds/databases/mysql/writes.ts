@@ -1,6 +1,6 @@
 /** Finds out why a primary takes no writes, without a transaction of its own, and how far it got before. */
 import { stat } from "node:fs/promises";
-import type { DataFacts } from "../../../core/model/data.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
 import { exists } from "../../../io/files.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";

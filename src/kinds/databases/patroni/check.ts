@@ -1,7 +1,7 @@
 /** Finds what a member lacks: PostgreSQL's own needs, and Patroni's. */
 
 import { realpath } from "node:fs/promises";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import { check as checkServer } from "../postgresql/check.js";
 import type { Session } from "../postgresql/session.js";
 import { cautions } from "./cautions.js";

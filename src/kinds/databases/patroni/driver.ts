@@ -1,8 +1,8 @@
 /** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
-import type { Branch, DataHistory } from "../../../core/model/data-history.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
+import type { Branch, DataHistory } from "../../../core/model/database/history.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";

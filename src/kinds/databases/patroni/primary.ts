@@ -1,5 +1,5 @@
 /** The jobs of a member whose site is, or becomes, primary. Patroni elects and promotes; the agent only allows it. */
-import type { DataJob } from "../../../core/agent/data-job.js";
+import type { DataJob } from "../../../core/agent/database/job.js";
 import type { SiteId } from "../../../core/base/ids.js";
 import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";

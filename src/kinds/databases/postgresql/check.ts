@@ -3,7 +3,7 @@
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import { nullIfMissing } from "../directory.js";

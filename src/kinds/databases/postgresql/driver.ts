@@ -2,9 +2,9 @@
 
 import { readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { DataFacts } from "../../../core/model/data.js";
-import type { Branch, DataHistory } from "../../../core/model/data-history.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
+import type { Branch, DataHistory } from "../../../core/model/database/history.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";

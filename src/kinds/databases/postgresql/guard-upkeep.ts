@@ -3,7 +3,7 @@
  * agent's settings, and the guard of recovery.ts. A change that the server has already loaded shows in the readings
  * instead, and gets a `sync` or a `rejoin`.
  */
-import type { DataFacts } from "../../../core/model/data.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
 import { guardArchive, isGuarded, plain, readConfiguration } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";

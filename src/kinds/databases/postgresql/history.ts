@@ -7,7 +7,7 @@ import {
   type Branch,
   type DataHistory,
   withFingerprint,
-} from "../../../core/model/data-history.js";
+} from "../../../core/model/database/history.js";
 import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";

@@ -5,7 +5,7 @@
  * directory, so the primary's agent keeps a profile there, without secrets, and each standby's agent compares its own.
  */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
 import { differingSettings, listed } from "../differences.js";
 import type { Server } from "./server.js";
 import type { Settings } from "./settings.js";

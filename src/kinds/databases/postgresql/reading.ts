@@ -1,6 +1,6 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { silent } from "../driver.js";

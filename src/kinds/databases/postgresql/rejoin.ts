@@ -1,7 +1,7 @@
 /** Makes this server a standby of the source: compare, keep what only it has, rebuild if need be, and follow. */
 
 import type { SiteId } from "../../../core/base/ids.js";
-import { DISCARD_MAX } from "../../../core/model/data.js";
+import { DISCARD_MAX } from "../../../core/model/database/data.js";
 import type { Rejoin } from "../contract.js";
 import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";

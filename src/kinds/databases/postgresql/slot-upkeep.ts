@@ -4,7 +4,7 @@
  * A user's slot is dropped only on a standby, and only if the primary has it too.
  */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
 import { poll } from "../poll.js";
 import { logDisk, logRoom } from "./log-room.js";
 import type { Server } from "./server.js";

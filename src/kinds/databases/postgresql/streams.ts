@@ -7,7 +7,7 @@
  */
 import { lookup } from "node:dns/promises";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts, Follower } from "../../../core/model/data.js";
+import type { DataFacts, Follower } from "../../../core/model/database/data.js";
 import { withDeadline } from "../../../io/deadline.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import type { Server } from "./server.js";

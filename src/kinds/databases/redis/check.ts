@@ -2,7 +2,7 @@
 import { readFile, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { bufferProblem, obstacles } from "./full-sync.js";

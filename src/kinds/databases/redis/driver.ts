@@ -1,9 +1,9 @@
 /** Redis and Valkey, with asynchronous replication and an append-only file. */
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { DataFacts } from "../../../core/model/data.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import type { DataFacts } from "../../../core/model/database/data.js";
+import type { DataHistory } from "../../../core/model/database/history.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";

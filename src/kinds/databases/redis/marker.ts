@@ -3,7 +3,7 @@
  * function library: replicated and persisted in order with the writes, but no key, so FLUSHALL and eviction spare it.
  */
 import { randomBytes } from "node:crypto";
-import type { DataHistory } from "../../../core/model/data-history.js";
+import type { DataHistory } from "../../../core/model/database/history.js";
 import type { Command, Info, Session } from "./session.js";
 
 /** A place in history: so many transactions after a marker. A fork also has the length of its branch. */

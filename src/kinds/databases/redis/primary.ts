@@ -2,7 +2,7 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
+import type { DataHistory } from "../../../core/model/database/history.js";
 import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";

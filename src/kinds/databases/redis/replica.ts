@@ -4,7 +4,7 @@
  */
 import { isIP } from "node:net";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Follower, Impostor } from "../../../core/model/data.js";
+import type { Follower, Impostor } from "../../../core/model/database/data.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { replicaUser, type Server } from "./server.js";
 import { type Info, isRefused, type Session } from "./session.js";

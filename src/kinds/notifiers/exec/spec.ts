@@ -1,5 +1,5 @@
 /** How a channel that runs a command is stored. */
-import { list, text } from "../../../core/model/shape.js";
+import { list, text } from "../../../core/model/log/shape.js";
 import type { NotifierSpec } from "../spec.js";
 
 export interface ExecChannel {

@@ -1,5 +1,5 @@
 /** How a mail channel is stored. */
-import { count, list, oneOf, optional, orNull, shape, since, text } from "../../../core/model/shape.js";
+import { count, list, oneOf, optional, orNull, shape, since, text } from "../../../core/model/log/shape.js";
 import { addressText, type SecretRef, secretRef } from "../../spec.js";
 import type { NotifierSpec } from "../spec.js";
 

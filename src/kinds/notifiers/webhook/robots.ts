@@ -1,6 +1,6 @@
 /** The group robots of DingTalk, Feishu and WeCom. They refuse with status 200, so the body of the answer decides. */
 import { createHmac } from "node:crypto";
-import { isObject } from "../../../core/model/shape.js";
+import { isObject } from "../../../core/model/log/shape.js";
 import type { Delivery } from "../driver.js";
 import { linesOf, type Message } from "../message.js";
 import type { WebhookFormat } from "./spec.js";

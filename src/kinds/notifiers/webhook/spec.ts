@@ -1,5 +1,5 @@
 /** How a webhook, chat or pager channel is stored. */
-import { oneOf, optional, orNull, since, text } from "../../../core/model/shape.js";
+import { oneOf, optional, orNull, since, text } from "../../../core/model/log/shape.js";
 import { type SecretRef, secretRef } from "../../spec.js";
 import type { NotifierSpec } from "../spec.js";
 

@@ -1,7 +1,7 @@
 /** Has agents switch the nginx or IPVS on their hosts. */
 
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Fault } from "../../../core/model/readiness.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import type { AskBalancer, BalancerFinding } from "../../balancers/contract.js";
 import { isWarning, parseFindings } from "../../balancers/findings.js";
 import type { RouteDriver } from "../driver.js";

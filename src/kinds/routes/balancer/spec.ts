@@ -1,5 +1,5 @@
 /** How a `balancer` route is stored. */
-import { list, name } from "../../../core/model/shape.js";
+import { list, name } from "../../../core/model/log/shape.js";
 import { type Drain, drain, type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 
 /** nginx or IPVS on one or more hosts, each changed by the agent there, whose own file lists the servers. */

@@ -3,8 +3,8 @@
  * The agents compare the epochs.
  */
 
-import { countCaveat } from "../../../core/model/legacy-text.js";
 import type { StepOutcome } from "../../../core/model/state.js";
+import { countCaveat } from "../../../core/model/status/legacy-text.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
 import { done, failed, unknown } from "../../../io/outcome.js";

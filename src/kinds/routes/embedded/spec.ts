@@ -1,5 +1,5 @@
 /** How an `embedded` route is stored. */
-import { text } from "../../../core/model/shape.js";
+import { text } from "../../../core/model/log/shape.js";
 import type { RouteSpec } from "../spec.js";
 
 /** The witnesses' own name server answers from the replicated state; routing is the commit itself. */

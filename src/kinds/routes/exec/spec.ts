@@ -1,6 +1,6 @@
 /** How an `exec` route is stored. */
 import type { SiteId } from "../../../core/base/ids.js";
-import { list, name, optional, positive, shape, since, text } from "../../../core/model/shape.js";
+import { list, name, optional, positive, shape, since, text } from "../../../core/model/log/shape.js";
 import { type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 
 /** A command of the operator's, with the environment and the JSON of every hook. */

@@ -1,5 +1,5 @@
 /** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
-import type { Fault } from "../../../core/model/readiness.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { ProviderError } from "../../../io/http/error.js";
 import {
   EXCHANGE_MS,

@@ -1,6 +1,6 @@
 /** How a `haproxy` route is stored. */
 import type { SiteId } from "../../../core/base/ids.js";
-import { list, name, shape, text } from "../../../core/model/shape.js";
+import { list, name, shape, text } from "../../../core/model/log/shape.js";
 import { type Drain, drain, type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 
 /** A backend of HAProxy, at one or more instances, each controlled through its runtime API. */

@@ -6,7 +6,7 @@
  * blocking.
  */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Fault } from "../../../core/model/readiness.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { parseEndpoint } from "../../../io/dns-client/endpoint.js";
 import { mapInBatches } from "../../../io/map-in-batches.js";
 import { dial } from "../../../io/net/dial.js";

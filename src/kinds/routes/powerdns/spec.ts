@@ -1,5 +1,5 @@
 /** How a `powerdns` route is stored. */
-import { count, optional, since, text } from "../../../core/model/shape.js";
+import { count, optional, since, text } from "../../../core/model/log/shape.js";
 import { type SecretRef, secretRef } from "../../spec.js";
 import { limitFields, originOf, type ProviderZone, type RouteSpec } from "../spec.js";
 

@@ -4,7 +4,7 @@
  */
 
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Fault } from "../../../core/model/readiness.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { DnsError, DnsFormatError } from "../../../io/dns/error.js";
 import type { DnsMessage, ResourceRecord } from "../../../io/dns/message.js";
 import { readName } from "../../../io/dns/name.js";

@@ -1,5 +1,5 @@
 /** How an `rfc2136` route is stored. */
-import { count, list, oneOf, orNull, shape, text } from "../../../core/model/shape.js";
+import { count, list, oneOf, orNull, shape, text } from "../../../core/model/log/shape.js";
 import { type SecretRef, secretRef } from "../../spec.js";
 import { type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 

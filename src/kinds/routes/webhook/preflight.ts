@@ -1,5 +1,5 @@
 /** The preflight check of a `webhook` route: it connects, and sends no request, which could be taken for an order. */
-import type { Fault } from "../../../core/model/readiness.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { connectHttp } from "../../../io/http/exchange.js";
 import { showUrl } from "../../../io/http/webhook.js";
 import { EXCHANGE_MS, findingOf, ONE_ROUND, type PreflightContext } from "../preflight-context.js";

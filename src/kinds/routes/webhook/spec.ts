@@ -1,5 +1,5 @@
 /** How a `webhook` route is stored. */
-import { optional, orNull, since, text } from "../../../core/model/shape.js";
+import { optional, orNull, since, text } from "../../../core/model/log/shape.js";
 import { type SecretRef, secretRef } from "../../spec.js";
 import { type LimitedRoute, limitFields, originOf, type RouteSpec } from "../spec.js";
 

@@ -1,8 +1,8 @@
 /** What the records of a group mean for its next switch, whichever server or provider they were read from. */
 
 import type { GroupSite } from "../../../core/model/config.js";
-import type { Fault } from "../../../core/model/readiness.js";
 import type { ExternalZoneRoute } from "../../../core/model/route.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { TYPE } from "../../../io/dns/rdata.js";
 import { type PreflightContext, standbysOf } from "../preflight-context.js";
 import { routeSpecOf } from "../specs.js";

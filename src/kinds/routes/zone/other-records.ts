@@ -1,5 +1,5 @@
 /** Records at a group's names that a switch leaves alone, but that break it or lead clients around it. */
-import type { Fault } from "../../../core/model/readiness.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { TYPE } from "../../../io/dns/rdata.js";
 import { oneLine } from "../../../io/log/printable.js";
 import type { PreflightContext } from "../preflight-context.js";

@@ -1,8 +1,8 @@
 /** The preflight check of a zone that is changed through an API: the group's names, and the right to change them. */
 
 import type { ClusterConfig } from "../../../core/model/config.js";
-import type { Fault } from "../../../core/model/readiness.js";
 import { type ProviderRoute, secretOf } from "../../../core/model/route.js";
+import type { Fault } from "../../../core/model/status/readiness.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import {
   EXCHANGE_MS,

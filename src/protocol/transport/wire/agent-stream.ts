@@ -3,10 +3,10 @@
  * with a `WitnessFrame`, which may carry a reply. Both decoders accept any bytes and never throw.
  */
 
-import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
+import type { AgentReply, AgentReport } from "../../../core/model/agents/agent.js";
+import type { FailsafeMessage } from "../../../core/model/agents/failsafe.js";
+import type { Departure, HostLeavePlan } from "../../../core/model/agents/leave.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
-import type { FailsafeMessage } from "../../../core/model/failsafe.js";
-import type { Departure, HostLeavePlan } from "../../../core/model/leave.js";
 import type { PeerAddress } from "../../../core/witness/contract.js";
 import { AGENT_GROUPS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
 import { readHostPort } from "../../../io/net/host-port.js";

@@ -13,8 +13,8 @@ import type {
   Order,
   OrderOutcome,
   PeerAgent,
-} from "../../../core/model/agent.js";
-import { MACHINE_IDS_MAX } from "../../../core/model/agent-faults.js";
+} from "../../../core/model/agents/agent.js";
+import { MACHINE_IDS_MAX } from "../../../core/model/agents/agent-faults.js";
 import type {
   FailsafeMember,
   FailsafeMessage,
@@ -22,17 +22,17 @@ import type {
   MemberAnswer,
   MembershipVersion,
   PromiseRequest,
-} from "../../../core/model/failsafe.js";
-import type { Gap, GateChange } from "../../../core/model/gap.js";
-import type { LeaseTerms } from "../../../core/model/lease.js";
+} from "../../../core/model/agents/failsafe.js";
+import type { Gap, GateChange } from "../../../core/model/agents/gap.js";
+import type { LeaseTerms } from "../../../core/model/agents/lease.js";
 import {
   type DepartureReport,
   LEAVE_ROLES,
   LEAVE_STAGES,
   type LeaveOrder,
-} from "../../../core/model/leave.js";
-import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
+} from "../../../core/model/agents/leave.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
+import { FAULTS_MAX, type HostFault } from "../../../core/model/status/readiness.js";
 import { AGENT_GROUPS_MAX, FAILSAFE_MEMBERS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
 import {
   type Codec,

@@ -13,7 +13,7 @@ import {
   type TrialFinding,
   type TrialRequest,
 } from "../../../core/model/config-change.js";
-import { configError } from "../../../core/model/config-shape.js";
+import { configError } from "../../../core/model/log/config-shape.js";
 import { RECEIVERS_MAX } from "../../../core/model/notify.js";
 import { FRAME_BYTES_MAX, TRIAL_FINDINGS_MAX } from "../../../io/limits/peers.js";
 import {

@@ -12,14 +12,14 @@ import {
   type RejoinRequest,
   type SourceReading,
   type SyncRequest,
-} from "../../../core/model/data.js";
+} from "../../../core/model/database/data.js";
 import {
   BRANCHES_MAX,
   type Branch,
   type DataHistory,
   type SiteHistory,
-} from "../../../core/model/data-history.js";
-import type { MissingLog } from "../../../core/model/data-resumed.js";
+} from "../../../core/model/database/history.js";
+import type { MissingLog } from "../../../core/model/database/resumed.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { FAILSAFE_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {

@@ -12,7 +12,7 @@ import type {
   ViewPart,
   ViewRequest,
 } from "../../../core/model/observation.js";
-import { FAULT_SCOPES, type Fault, type Preflight } from "../../../core/model/readiness.js";
+import { FAULT_SCOPES, type Fault, type Preflight } from "../../../core/model/status/readiness.js";
 import { STEP_ORDER } from "../../../core/model/step.js";
 import { GROUP_FAULTS_MAX, OBSERVATIONS_MAX } from "../../../io/limits/peers.js";
 import {

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, nodeId, term, type WitnessId, witnessId } from "../../../../src/core/base/ids.js";
-import type { AgentGroupReport, AgentReply } from "../../../../src/core/model/agent.js";
+import type { AgentGroupReport, AgentReply } from "../../../../src/core/model/agents/agent.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import type { StepKey } from "../../../../src/core/model/state.js";
 import { indexAfterRestore, restoredState } from "../../../../src/core/state-machine/restore.js";

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, NO_NODE, nodeId, term, witnessId } from "../../../../src/core/base/ids.js";
-import { type Command, isMemberCommand } from "../../../../src/core/model/command.js";
-import { encodeEnvelope } from "../../../../src/core/model/command-codec.js";
-import { THIS_RELEASE } from "../../../../src/core/model/log-version.js";
+import { type Command, isMemberCommand } from "../../../../src/core/model/log/command.js";
+import { encodeEnvelope } from "../../../../src/core/model/log/command-codec.js";
+import { THIS_RELEASE } from "../../../../src/core/model/log/log-version.js";
 import { type Entry, encodeConfChange, message } from "../../../../src/core/raft/raft.js";
 import { confChangeOf } from "../../../../src/core/state-machine/apply-members.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";

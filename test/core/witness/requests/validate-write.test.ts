@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../../src/core/base/ids.js";
-import { agentTarget } from "../../../../src/core/model/lease.js";
+import { agentTarget } from "../../../../src/core/model/agents/lease.js";
 import { newConfigRefusal } from "../../../../src/core/state-machine/apply-config.js";
 import {
   type GroupWrite,

@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, nodeId, siteId, term, witnessId } from "../../../../src/core/base/ids.js";
-import type { Command } from "../../../../src/core/model/command.js";
-import { LOG_VERSION } from "../../../../src/core/model/log-version.js";
+import type { Command } from "../../../../src/core/model/log/command.js";
+import { LOG_VERSION } from "../../../../src/core/model/log/log-version.js";
 import { EMPTY_STATE, type State, type StepKey } from "../../../../src/core/model/state.js";
 import { apply } from "../../../../src/core/state-machine/apply.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";

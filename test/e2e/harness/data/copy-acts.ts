@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseDocument } from "yaml";
-import { DISCARD_MAX } from "../../../../src/core/model/data.js";
+import { DISCARD_MAX } from "../../../../src/core/model/database/data.js";
 import { until } from "../../../support/until.js";
 import { type Deployment, PLACE, PLACES } from "../tickets/deployment.js";
 import { HOSTS, type HostName } from "../tickets/network.js";

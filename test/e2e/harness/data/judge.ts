@@ -1,6 +1,6 @@
 /** Judges one case by the writers' own records, against what the databases hold and what Pointsman reported. */
 import { isDeepStrictEqual } from "node:util";
-import { type DataLoss, DISCARD_MAX } from "../../../../src/core/model/data.js";
+import { type DataLoss, DISCARD_MAX } from "../../../../src/core/model/database/data.js";
 import type { HostName } from "../tickets/network.js";
 import type { Contents } from "./kind.js";
 

@@ -1,7 +1,7 @@
 /** Plays one case on a scene, waits until the group has recovered, and has the result checked. */
 import assert from "node:assert/strict";
-import type { DataLoss } from "../../../../src/core/model/data.js";
-import { describeLoss } from "../../../../src/core/model/data-text.js";
+import type { DataLoss } from "../../../../src/core/model/database/data.js";
+import { describeLoss } from "../../../../src/core/model/database/text.js";
 import type { AuditRecord, Plan } from "../../../../src/core/model/state.js";
 import { until } from "../../../support/until.js";
 import type { Place } from "../tickets/deployment.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DISCARD_MAX } from "../../../../src/core/model/data.js";
+import { DISCARD_MAX } from "../../../../src/core/model/database/data.js";
 import { until } from "../../../support/until.js";
 import { type Deployment, PLACE } from "../tickets/deployment.js";
 import { HOSTS } from "../tickets/network.js";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupReport } from "../../../../src/core/model/admin.js";
-import { DISCARD_MAX } from "../../../../src/core/model/data.js";
-import { BLOCKED } from "../../../../src/core/model/diagnose.js";
+import { DISCARD_MAX } from "../../../../src/core/model/database/data.js";
+import { BLOCKED } from "../../../../src/core/model/status/diagnose.js";
 import type { HostName } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Diverged } from "../../../../src/core/model/data.js";
+import type { Diverged } from "../../../../src/core/model/database/data.js";
 import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import { clockMs } from "../tickets/watched.js";

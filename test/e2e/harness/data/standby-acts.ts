@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DATA_TARGET, DISCARD_MAX } from "../../../../src/core/model/data.js";
+import { DATA_TARGET, DISCARD_MAX } from "../../../../src/core/model/database/data.js";
 import { GROUP } from "../tickets/scene.js";
 import { switchover } from "./acts.js";
 import { boot, breakReplication, powerOff, startPointsman } from "./faults.js";

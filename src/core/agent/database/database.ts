@@ -1,0 +1,584 @@
+/**
+ * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C12).
+ *
+ * Invariants:
+ * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;
+ * - it is promoted only if it has what it should have (promotion-check.ts);
+ * - it counts as fenced only when a `stop` job has succeeded, and no deadline has been set since;
+ * - it is rebuilt only from the source, while the source holds the ticket and gives readings;
+ * - nothing is done to it before the group has `data` and a primary.
+ */
+import type { Epoch, SiteId } from "../../base/ids.js";
+import type { AgentGroupReport, OrderOutcome } from "../../model/agents/agent.js";
+import {
+  type DataClaim,
+  type DataFacts,
+  type DataReply,
+  mayBeWritable,
+  type SourceReading,
+  STANDBY_IMPOSTOR,
+  type WriteFailure,
+} from "../../model/database/data.js";
+import { newestOf } from "../../model/database/history.js";
+import { LastReading } from "../../model/database/last-reading.js";
+import { describeBehind, describeImpostor, describeWaiting } from "../../model/database/text.js";
+import type { StepKey, StepOutcome } from "../../model/state.js";
+import { cutFaultText, type HostFault } from "../../model/status/readiness.js";
+import type { AgentContext } from "../agent-context.js";
+import type { HookOrder } from "../contract.js";
+import type { SavedReply } from "../handover-state.js";
+import { choresOf, mayStopServer } from "./chores.js";
+import { Confirmations } from "./confirmations.js";
+import { Followers } from "./followers.js";
+import type { DataJob } from "./job.js";
+import { checkedOutcome, DataJobs } from "./jobs.js";
+import { type Known, PromotionCheck } from "./promotion-check.js";
+import { SyncedSites } from "./synced-sites.js";
+import { TIMEOUT_MS, Upstream } from "./upstream.js";
+import { DataWrites, waitForStandby } from "./writes.js";
+
+/** What the rest of the agent knows about the group. */
+export interface DataLeaseState {
+  /** When the running lease of the held epoch ends; null: there is none. */
+  readonly leaseEndMonoMs: number | null;
+  readonly leaseMs: number;
+  /** As in `GroupMemory`. */
+  readonly own: Epoch;
+  readonly serving: Epoch | null;
+  /** The step of a plan in which it is the database's turn. */
+  readonly order: { readonly key: StepKey; readonly to: SiteId } | undefined;
+}
+
+interface Identity {
+  readonly group: string;
+  readonly site: SiteId;
+  readonly incarnation: number;
+}
+
+const PAST = Number.NEGATIVE_INFINITY;
+const UNMANAGED = Number.POSITIVE_INFINITY;
+const UNREAD: DataFacts = { role: "unknown", timeline: "", position: 0, problem: "it has not been read yet" };
+/** Maximum time for a clean stop when the ticket is revoked. Unit: ms. */
+const GRACE_MS = 1000;
+/** A host pauses no longer than this between two readings. Unit: ms. */
+const READ_PAUSE_MS = 250;
+const NEW_LEADER: StepOutcome = {
+  kind: "failed",
+  code: "data_job_failed",
+  message: "the site has elected another leader during this switch, which may lack writes",
+  retriable: false,
+  detail: "",
+};
+
+const RECOVERING: WriteFailure = { why: "it is recovering from a crash", isStorage: false };
+
+export class Database {
+  readonly #self: Identity;
+  readonly #context: AgentContext;
+  readonly #jobs: DataJobs;
+  readonly #synced: SyncedSites;
+  readonly #check: PromotionCheck;
+  readonly #upstream: Upstream;
+  readonly #confirmations = new Confirmations();
+  readonly #last = new LastReading();
+  readonly #writes = new DataWrites();
+  #reply: SavedReply | null = null;
+  #facts = UNREAD;
+  #readings = 0;
+  /** When the last reading arrived. */
+  #readAtMonoMs: number | null = null;
+  /** Null unless it is a primary. */
+  #followers: Followers | null = null;
+  #untilMonoMs: number;
+  /** It may be writable, or about to be. */
+  #needsStop: boolean;
+  /** A `promote` job has succeeded, and it has not been seen read-only since, or has remained a spare. */
+  #isPromoted = false;
+  /** Its last answer as a stopped or read-only server; null once it is promoted, or has been silent for long. */
+  #restartingAtMonoMs: number | null = null;
+  /** A `stop` job has succeeded, and it has been neither promoted nor seen writable since. */
+  #staysReadOnly = false;
+  /** Another server leads this site. */
+  #isSpare = false;
+  /** The last epoch during which it was a spare. */
+  #spareIn: Epoch | null = null;
+  /** Since when it has not been running; `isByOthers`: no job stopped it. */
+  #stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
+  /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
+  #step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
+  #verified: DataClaim["verified"];
+
+  constructor(self: Identity, untilMonoMs: number, context: AgentContext) {
+    this.#self = self;
+    this.#context = context;
+    this.#untilMonoMs = untilMonoMs;
+    this.#needsStop = untilMonoMs !== UNMANAGED;
+    this.#jobs = new DataJobs(self.group, context);
+    this.#synced = new SyncedSites(self.site, self.incarnation);
+    this.#check = new PromotionCheck(self.group, self.site, untilMonoMs === UNMANAGED);
+    this.#upstream = new Upstream(self.site);
+  }
+
+  get #known(): Known {
+    const facts = this.#facts;
+    const data = this.#data;
+    const spareIn = this.#spareIn;
+    const isSuccessor = facts.member === "leaderless" || (spareIn !== null && spareIn === this.#reply?.held);
+    return { facts, data, reading: this.reading(this.#readAtMonoMs ?? 0), isSuccessor };
+  }
+
+  /** A spare's `promote` only allows an election. */
+  get #isComplete(): boolean {
+    return this.#isSpare || this.#check.passes(this.#known);
+  }
+
+  get #data(): DataReply | undefined {
+    return this.#reply?.data;
+  }
+
+  get #isSource(): boolean {
+    return this.#data?.source?.site === this.#self.site;
+  }
+
+  /** A server starts read-only, so one that does not answer yet is not taken for the primary. */
+  get #mayBeWriting(): boolean {
+    if (this.#facts === UNREAD || this.#staysReadOnly) return false;
+    return mayBeWritable(this.#facts) && this.#restartingAtMonoMs === null;
+  }
+
+  get isFenced(): boolean {
+    return !this.#needsStop;
+  }
+
+  get isBusy(): boolean {
+    return this.#jobs.running !== undefined;
+  }
+
+  /** Clients would find it read-only. One that the agent merely cannot read is not kept from them. */
+  get blocksClients(): boolean {
+    const facts = this.#facts;
+    if (this.#data?.source === undefined) return false;
+    if (facts.role === "primary" && !this.#isComplete) return true;
+    const isWritable = this.#isSpare ? this.#isPromoted : this.#mayBeWriting && facts.holdsCommits !== true;
+    return !isWritable || !this.#isSource || this.#jobs.running?.kind === "stop";
+  }
+
+  /** Its part of a promotion is done. */
+  get isReady(): boolean {
+    return this.#data === undefined || (this.#isPromoted && this.#isSource && !this.blocksClients);
+  }
+
+  /** It should be writable, and cannot be made so. */
+  get trouble(): string | null {
+    if (this.#reply?.held == null || !this.#reply.serve) return null;
+    if (!this.blocksClients) return this.#writes.trouble;
+    const jobs = this.#jobs;
+    if (this.#check.behind !== undefined)
+      return describeBehind(this.#check.behind, this.#self.group, this.#self.site);
+    const failure = jobs.failureOf("inspect") ?? jobs.failureOf("promote") ?? jobs.failureOf("sync");
+    return failure === undefined ? this.#writes.trouble : `the database cannot be made writable: ${failure}`;
+  }
+
+  get faults(): readonly HostFault[] {
+    const { group, site } = this.#self;
+    const { diverged, impostors = [] } = this.#facts;
+    const found = (code: string, message: string): readonly HostFault[] => [
+      { code, message: cutFaultText(message), blocks: false },
+    ];
+    if (this.#reply !== null && this.#data === undefined)
+      return found(
+        "data_missing",
+        `its database is not managed: add \`data: { loss: ... }\` to group ${group} in the witnesses' configuration`,
+      );
+    if (diverged?.isWaiting === true) return found("rejoin_waits", describeWaiting(diverged, group, site));
+    if (impostors.length > 0)
+      return impostors.flatMap((one) => found(STANDBY_IMPOSTOR, describeImpostor(one)));
+    return (["stop", "rejoin", "sync", "start", "upkeep"] as const).flatMap((kind) => {
+      const failure = this.#jobs.failureOf(kind);
+      return failure === undefined
+        ? []
+        : found("data_job_failed", `the database's ${kind} failed: ${failure}`);
+    });
+  }
+
+  reading(monoMs: number): SourceReading | undefined {
+    return this.#last.of(this.#data?.source, monoMs);
+  }
+
+  claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
+    const { writeFailure: _, isRecovering: _recovering, needsUpkeep: _upkeep, ...facts } = this.#facts;
+    const { unwritable } = this.#writes;
+    const { resumedWithout } = this.#check;
+    const verified = this.#verified;
+    const [reading, request] = [this.reading(monoMs), this.#synced.request];
+    const [rejoinFailure, stopFailure] = [this.#jobs.failureOf("rejoin"), this.#jobs.failureOf("stop")];
+    const [behind, source] = [this.#check.behind, this.#data?.source];
+    return {
+      data: {
+        facts,
+        knowsStrict: true,
+        ...(unwritable && { unwritable }),
+        ...(reading && { reading }),
+        ...(request && { request }),
+        ...(rejoinFailure && { rejoinFailure }),
+        ...(behind &&
+          source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
+        ...(resumedWithout && { resumedWithout }),
+        ...(this.#confirmations.areDisputed && { disputes: true }),
+        ...(verified && { verified }),
+      },
+      ...(stopFailure && { stopFailure }),
+    };
+  }
+
+  hookFacts(monoMs: number): NonNullable<HookOrder["data"]> {
+    const { position = null, ageMs = null } = this.reading(monoMs) ?? {};
+    return { position, ageMs, synced: this.#data?.source?.synced ?? [] };
+  }
+
+  /** The outcome of the whole step, given that of the hook and the services; none until all parts have ended. */
+  outcomesOf(key: StepKey | undefined, others: readonly OrderOutcome[]): readonly OrderOutcome[] {
+    const [other] = others;
+    if (key === undefined || !this.#hasPartIn(key) || (other && other.outcome.kind !== "done")) return others;
+    const outcome = isSameAttempt(this.#step?.key, key) ? this.#step?.outcome : null;
+    if (outcome == null) return [];
+    if (outcome.kind !== "done") return [{ key, outcome }];
+    if (other === undefined) return [];
+    return [
+      { ...other, outcome: { ...other.outcome, message: `${outcome.message}; ${other.outcome.message}` } },
+    ];
+  }
+
+  /** A database that never became the source has acknowledged nothing, so there is nothing to drain. */
+  #hasPartIn({ step }: StepKey): boolean {
+    const data = this.#data;
+    if (data === undefined) return false;
+    return step === "promote" || this.#isSource || (data.source === undefined && mayBeWritable(this.#facts));
+  }
+
+  onReply(reply: SavedReply, monoMs: number): void {
+    const [before, after] = [this.#data, reply.data];
+    if (before?.rejoin?.index !== after?.rejoin?.index || this.#reply?.over !== reply.over)
+      this.#jobs.forget("rejoin");
+    if (before?.source?.epoch !== after?.source?.epoch) {
+      this.#check.reset();
+      this.#jobs.forget("inspect");
+      // Accepting a restore is the operator's word that the server may start.
+      if (this.#stopped !== null && after?.expected?.abandons !== undefined && this.#isSource)
+        this.#stopped.isByOthers = false;
+    }
+    // A start that was typed just before the `resume` may still be under way.
+    if (before?.isOnHold && !after?.isOnHold && this.#stopped?.isByOthers)
+      this.#stopped = { atMonoMs: monoMs, isByOthers: true };
+    this.#reply = reply;
+    this.hear(after?.reading, monoMs);
+  }
+
+  hear(reading: SourceReading | undefined, monoMs: number): void {
+    this.#last.hear(reading, this.#data?.source, monoMs);
+  }
+
+  onRead(facts: DataFacts, monoMs: number): void {
+    const { role, member, following, timeline, position } = facts;
+    const before = this.#facts;
+    // It may have waited for a paused process, while the database went on writing.
+    const ageMs = Math.max(0, monoMs - (this.#readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
+    this.#readAtMonoMs = monoMs;
+    this.#facts = facts;
+    if (before === UNREAD) this.#upstream.triedAtMonoMs = monoMs;
+    if (role !== before.role || following !== before.following || member !== before.member)
+      this.#context.isReportDue = true;
+    const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
+    this.#confirmations.onRead(facts, confirmed?.position ?? 0);
+    this.#writes.onRead(this.#writeFailure(facts), monoMs);
+    this.#noteRestart(role, monoMs);
+    if (facts.isRecovering) this.#last.onReadOnly(monoMs - ageMs);
+    if (role === "unknown") return;
+    // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
+    const isUnevaluated = this.#followers === null && this.#check.behind === undefined;
+    const hasGivenUp = member === "leader" && (this.#reply === null || this.#isSource) && isUnevaluated;
+    const isByOthers = before !== UNREAD && !mayStopServer(this.#jobs.running) && !hasGivenUp;
+    const isRunning = role === "primary" || role === "standby";
+    this.#stopped = isRunning ? null : (this.#stopped ?? { atMonoMs: monoMs, isByOthers });
+    if (isRunning) this.#jobs.forget("start");
+    if (!facts.needsUpkeep) this.#jobs.forget("upkeep");
+    if (following !== undefined) {
+      this.#upstream.onFollowing(following, monoMs);
+      if (following === this.#data?.source?.site) this.#jobs.forget("rejoin");
+    }
+    const wasSpare = this.#isSpare;
+    this.#isSpare = member === "spare" && role !== "primary";
+    if (this.#isSpare !== wasSpare) this.#endPrimary();
+    if (this.#isSpare) return this.#jobs.forget("start", "rejoin");
+    if (role !== "primary") {
+      this.#last.onReadOnly(monoMs - ageMs);
+      return this.#endPrimary();
+    }
+    if (this.#check.hasShrunk(facts)) this.#endPrimary();
+    this.#upstream.onPrimary();
+    if (this.#untilMonoMs !== UNMANAGED) this.#needsStop = true;
+    this.#followers ??= new Followers(monoMs);
+    this.#followers.onRead(facts, monoMs);
+    const source = this.#data?.source;
+    // The reading of an older copy would replace the very one that shows it to be older.
+    if (source?.site !== this.#self.site || !this.#check.onPrimary(this.#known)) return;
+    const history = facts.history && { branches: newestOf(facts.history) };
+    const stamp = { epoch: source.epoch, incarnation: this.#self.incarnation, seq: ++this.#readings };
+    this.hear(
+      { ...stamp, ...history, timeline, position, followers: this.#followers.confirmed, ageMs, unreadMs: 0 },
+      monoMs,
+    );
+  }
+
+  /** Why it takes no writes although it should. */
+  #writeFailure(facts: DataFacts): WriteFailure | undefined {
+    const shouldWrite = this.#isSource && this.#reply?.held != null && facts.member !== "spare";
+    const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
+    if (shouldWrite) return failure ?? (facts.isRecovering ? RECOVERING : undefined);
+    const isObserved = this.#untilMonoMs === UNMANAGED && this.#data?.source === undefined;
+    // Its site must not give way, whatever the cause.
+    return isObserved && facts.role === "primary" ? failure && { ...failure, isStorage: false } : undefined;
+  }
+
+  #noteRestart(role: DataFacts["role"], monoMs: number): void {
+    if (role === "primary" || this.#jobs.running?.kind === "promote") {
+      this.#restartingAtMonoMs = null;
+      this.#staysReadOnly = false;
+    } else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
+    else if (monoMs - (this.#restartingAtMonoMs ?? PAST) >= TIMEOUT_MS) this.#restartingAtMonoMs = null;
+  }
+
+  #endPrimary(): void {
+    // A plan that is still waiting for the promotion needs another one.
+    if (this.#step?.key.step === "promote" && this.#step.outcome?.kind === "done") this.#step = null;
+    this.#isPromoted = false;
+    this.#followers = null;
+    this.#synced.reset();
+    this.#check.onReadOnly();
+  }
+
+  onDone(run: number, reported: StepOutcome, facts: DataFacts, monoMs: number): void {
+    const job = this.#jobs.jobOf(run);
+    if (job === undefined) return;
+    this.onRead(facts, monoMs);
+    const outcome = this.#check.evaluate(job, checkedOutcome(job, reported, facts), this.#known);
+    // The operator may now be putting the newer files back.
+    if (this.#check.behind !== undefined && this.#stopped !== null) this.#stopped.isByOthers = true;
+    const { isCancelled } = this.#jobs;
+    this.#jobs.end(job, outcome, monoMs);
+    if (this.#step?.key.step === job.kind) this.#step.outcome ??= outcome;
+    // This job was the check before the attempt's promotion.
+    else if (this.#step?.outcome === null)
+      this.#step = outcome.kind === "done" ? null : { ...this.#step, outcome };
+    const epoch = this.#reply?.held ?? null;
+    if (job.kind === "verify" && epoch !== null && !isCancelled) this.#verified = { epoch, outcome };
+    if (job.kind === "rejoin") this.#upstream.triedAtMonoMs = monoMs;
+    if (outcome.kind !== "done") return;
+    if (job.kind === "promote") this.#isPromoted = true;
+    if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted(job.abandons !== undefined);
+    if (job.kind === "sync") this.#synced.onSyncDone(facts);
+    if (job.kind === "stop") {
+      this.#needsStop = false;
+      this.#staysReadOnly = true;
+    }
+    if (job.kind === "rejoin") {
+      this.#upstream.onFollowing(job.from, monoMs);
+      this.#check.resumedWithout = undefined;
+    }
+    if (job.kind === "release") this.#setDeadline(UNMANAGED);
+  }
+
+  /** Does what is due after every input. */
+  update(monoMs: number, leaseState: DataLeaseState): void {
+    const jobs = this.#jobs;
+    if (this.#isSpare) this.#spareIn = leaseState.own;
+    if (jobs.running?.kind === "stop") return;
+    if (this.#check.needsStop || this.#isStopDue(monoMs, leaseState)) return this.#stop(monoMs);
+    if (jobs.failureOf("inspect") !== undefined && this.#isComplete) {
+      this.#check.behind = undefined;
+      jobs.forget("inspect");
+    }
+    this.#followLease(monoMs, leaseState);
+    if (jobs.running !== undefined) {
+      if (this.#isObsolete(jobs.running, monoMs, leaseState)) jobs.cancel();
+      return;
+    }
+    if (this.#facts === UNREAD || this.#obey(leaseState)) return;
+    const job = this.#due(monoMs, leaseState) ?? this.#chore(monoMs, leaseState);
+    if (job?.kind === "inspect") this.#check.onBegun(this.#known);
+    if (job?.kind === "sync") this.#synced.onSyncBegun();
+    // The group may get its `data` back before this job has ended.
+    if (job?.kind === "release") this.#endPrimary();
+    if (job !== undefined) jobs.start(job);
+  }
+
+  #isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataLeaseState): boolean {
+    const reply = this.#reply;
+    const data = this.#data;
+    const untilMonoMs = this.#untilMonoMs;
+    const isElsewhere = reply !== null && reply.primary !== this.#self.site;
+    // In a group that has only just got its `data`, the ticket may be where the data is not.
+    if (untilMonoMs === UNMANAGED)
+      return (
+        isElsewhere &&
+        data !== undefined &&
+        reply.primary !== null &&
+        (data.source !== undefined || !reply.serve)
+      );
+    if (untilMonoMs === PAST)
+      return this.#needsStop && leaseEndMonoMs === null && this.#jobs.mayTry("stop", monoMs);
+    // A deposed leader may not know of this host's epoch. In doubt the deadline decides.
+    return monoMs >= untilMonoMs || (isElsewhere && reply.over >= own);
+  }
+
+  #stop(monoMs: number): void {
+    const graceMs = Math.max(0, Math.min(GRACE_MS, this.#untilMonoMs - monoMs));
+    this.#untilMonoMs = PAST;
+    this.#needsStop = true;
+    if (this.#stopped !== null) this.#stopped.isByOthers = false;
+    if (this.#step?.outcome === null) this.#step = null;
+    this.#endPrimary();
+    this.#jobs.forget("promote", "sync", "verify");
+    this.#jobs.start({ kind: "stop", graceMs });
+  }
+
+  #followLease(monoMs: number, { leaseEndMonoMs, order }: DataLeaseState): void {
+    const data = this.#data;
+    const facts = this.#facts;
+    const followers = this.#followers;
+    const held = this.#reply?.held ?? null;
+    if (leaseEndMonoMs === null || held === null) return;
+    const isOrdered = data !== undefined && order?.key.step === "promote";
+    // The host must not stop a database in the middle of its rebuild.
+    const mayPromote = (isOrdered || this.#mayResume) && this.#jobs.running?.kind !== "rejoin";
+    if (this.#needsStop || mayPromote) this.#setDeadline(leaseEndMonoMs);
+    if (this.#isSource && !this.#isSpare && this.#mayBeWriting && !facts.isRecovering)
+      this.#last.onUnread(monoMs);
+    if (data === undefined || followers === null || !this.#isPromoted || facts.role !== "primary") return;
+    if (this.#synced.update(held, data, facts, followers)) this.#context.isReportDue = true;
+  }
+
+  #setDeadline(untilMonoMs: number): void {
+    if (untilMonoMs === this.#untilMonoMs) return;
+    this.#untilMonoMs = untilMonoMs;
+    this.#needsStop = untilMonoMs !== UNMANAGED;
+    this.#jobs.forget("stop");
+    this.#context.emit({ kind: "data_deadline", group: this.#self.group, untilMonoMs });
+  }
+
+  /** Given a lease, it should be writable without a plan's order. */
+  get #mayResume(): boolean {
+    const data = this.#data;
+    if (data === undefined || data.isLeaving || this.#reply?.serve !== true) return false;
+    return data.source === undefined ? this.#facts.role === "primary" : this.#isSource;
+  }
+
+  #isObsolete(job: DataJob, monoMs: number, leaseState: DataLeaseState): boolean {
+    const { own, order } = leaseState;
+    if (job.kind === "upkeep" || job.kind === "unblock")
+      return order !== undefined || this.#due(monoMs, leaseState) !== undefined;
+    if (job.kind === "rejoin") return job.from !== this.#upstream.wanted(this.#reply, own);
+    if (job.kind === "drain") return order?.key.step !== "drain";
+    return job.kind === "sync" && this.#synced.isOutdated(job, this.#followers);
+  }
+
+  /** Starts the job for an attempt that has had none yet. */
+  #obey({ order, leaseEndMonoMs }: DataLeaseState): boolean {
+    if (order === undefined || !this.#hasPartIn(order.key) || isSameAttempt(this.#step?.key, order.key))
+      return false;
+    const { key, to } = order;
+    if (key.step === "promote" && leaseEndMonoMs === null) return false;
+    // The drain and the witnesses have evaluated another server's log, and this one may have less.
+    if (key.step === "promote" && !this.#isSource && this.#spareIn === key.epoch) {
+      if (this.#facts.member === "leader") this.#step = { key, outcome: NEW_LEADER };
+      return false;
+    }
+    // Only the leader knows where the site's log ends.
+    if (key.step === "drain" && (this.#facts.member ?? "leader") !== "leader") return false;
+    const job = key.step === "drain" ? ({ kind: "drain", to } as const) : this.#towardsPromotion();
+    if (job === null) return false;
+    this.#step = { key, outcome: null };
+    if (job.kind !== key.step) this.#check.onBegun(this.#known);
+    this.#jobs.start(job.kind === "promote" ? { ...job, isOrdered: true } : job);
+    return true;
+  }
+
+  /** The promotion, or the check that it needs first; null: it has to wait. */
+  #towardsPromotion(): DataJob | null {
+    if (!this.#isComplete) return this.#check.jobFor(this.#known);
+    const abandons = this.#check.abandons(this.#known);
+    const synced = this.#synced.required(this.#data?.source);
+    // Its settings may be from before `data.strict`.
+    const holdCommits = !this.#isSource || (this.#data?.isStrict === true && synced.length === 0);
+    return { kind: "promote", holdCommits, synced, ...(abandons && { abandons }) };
+  }
+
+  #due(monoMs: number, leaseState: DataLeaseState): DataJob | undefined {
+    return this.#wanted(monoMs, leaseState).find(({ kind }) => this.#jobs.mayTry(kind, monoMs));
+  }
+
+  #chore(monoMs: number, { order, leaseMs }: DataLeaseState): DataJob | undefined {
+    if (this.#untilMonoMs === UNMANAGED || this.#reply === null || order !== undefined) return undefined;
+    return choresOf(this.#facts, this.#reply, leaseMs).find(({ kind }) => this.#jobs.mayTry(kind, monoMs));
+  }
+
+  /** The jobs that it needs, the most urgent first. */
+  #wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataLeaseState): readonly DataJob[] {
+    const data = this.#data;
+    const facts = this.#facts;
+    const stopped = this.#stopped;
+    if (this.#untilMonoMs === UNMANAGED) return [];
+    if (data === undefined) {
+      // Only a lease shows that the reply is current. An outdated one does no harm to a standby that streams.
+      const isSafe =
+        leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.#isSpare;
+      return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
+    }
+    const isRecent = stopped !== null && monoMs - stopped.atMonoMs < TIMEOUT_MS;
+    if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
+    if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
+    if (leaseEndMonoMs !== null && this.#mayResume) {
+      const job = this.#towardsPromotion();
+      return job !== null && this.#jobs.mayTry("promote", monoMs) ? [job] : [];
+    }
+    if (this.#isSpare) return [];
+    // The directory may have been replaced again, or a standby lost.
+    if (this.#check.behind !== undefined && this.#jobs.mayTry("inspect", monoMs))
+      return [this.#check.inspection(this.#known)];
+    const from = this.#upstream.wanted(this.#reply, own);
+    // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
+    // Without a source, the sites can only be compared while it runs.
+    const mayStart = serving === null || data.source === undefined;
+    if (from === null || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs))
+      return facts.role === "stopped" && !isRecent && mayStart ? [{ kind: "start" }] : [];
+    if (this.#upstream.isFollowing(from, monoMs) || this.#needsStop || data.source === undefined) return [];
+    const { epoch, covers = [] } = data.source;
+    const isCovered = data.isSynchronous && covers.includes(this.#self.site);
+    return [
+      { kind: "rejoin", from, epoch, discard: data.rejoin?.discard ?? null, ...(isCovered && { isCovered }) },
+    ];
+  }
+
+  #wantedAsPrimary(
+    { isSynchronous, isStrict = false, isLeaving }: DataReply,
+    serving: Epoch | null,
+  ): readonly DataJob[] {
+    const facts = this.#facts;
+    const followers = this.#followers;
+    const verified = this.#verified;
+    if (followers === null || facts.role !== "primary") return [];
+    // Adding a site can take long, so it waits for the jobs that a plan needs, unless that plan is stuck.
+    const isTried = verified?.epoch === this.#reply?.held;
+    const isFree = isTried || (serving === null && followers.watchedMs > TIMEOUT_MS);
+    const mayWait = isSynchronous && facts.whyAsynchronous === undefined;
+    const mayAdd = mayWait && isFree && !isLeaving;
+    const sync = this.#synced.due(facts, followers, { mayAdd, isStrict: mayWait && isStrict });
+    const isVerifyDue =
+      serving === this.#reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
+    return [...(sync === null ? [] : [sync]), ...(isVerifyDue ? [{ kind: "verify" } as const] : [])];
+  }
+}
+
+function isSameAttempt(one: StepKey | undefined, other: StepKey): boolean {
+  return one?.epoch === other.epoch && one.step === other.step && one.attempt === other.attempt;
+}

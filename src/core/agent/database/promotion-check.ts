@@ -1,0 +1,213 @@
+/**
+ * The last test before a database is made writable (docs/internals/protocol.md, C8 and C9): the source must have what
+ * it once had, and a standby what was confirmed in its name.
+ *
+ * A reading may be older than what it is compared with. So any reading can pass the test, but only the one after a job
+ * can fail it.
+ */
+import type { SiteId } from "../../base/ids.js";
+import {
+  type Behind,
+  type DataFacts,
+  type DataReply,
+  type Expected,
+  NOTHING_EXPECTED,
+  type SourceReading,
+} from "../../model/database/data.js";
+import { type Branch, evaluateHistory, longest, newestOf, shortfall } from "../../model/database/history.js";
+import { type MissingLog, missingLog } from "../../model/database/resumed.js";
+import { describeBehind, forceCommand } from "../../model/database/text.js";
+import type { StepOutcome } from "../../model/state.js";
+import { isShortOf } from "./confirmations.js";
+import type { DataJob } from "./job.js";
+
+/** What the agent knows at this moment. */
+export interface Known {
+  readonly facts: DataFacts;
+  readonly data: DataReply | undefined;
+  readonly reading: SourceReading | undefined;
+  /** Its site has elected it, or may, in place of another server. It then need not match the other sites. */
+  readonly isSuccessor: boolean;
+}
+
+export class PromotionCheck {
+  readonly #group: string;
+  readonly #site: SiteId;
+  /** It has passed, and has not been seen read-only since. */
+  #hasPassed = false;
+  /** Its directory may have been replaced since an agent last promoted it. */
+  #wasDown: boolean;
+  /** This process has seen it as the primary, so its own last reading is as good as a standby's. */
+  #hasWatched = false;
+  /** From its last reading since it passed. */
+  #branches: readonly Branch[] = [];
+  /** What was known when the running job began; null: that job is not for this test. */
+  #asked: Known | null = null;
+  /** What it lacked when it last passed. */
+  #missing: MissingLog | undefined;
+  /** The same, once it has become writable like that. */
+  resumedWithout: MissingLog | undefined;
+  behind: Behind | undefined;
+  /** It is writable, and must not be. */
+  needsStop = false;
+
+  constructor(group: string, site: SiteId, wasDown: boolean) {
+    this.#group = group;
+    this.#site = site;
+    this.#wasDown = wasDown;
+  }
+
+  /** Earlier results no longer apply. */
+  reset(): void {
+    this.behind = undefined;
+    this.#asked = null;
+    this.#missing = undefined;
+    this.#hasWatched = false;
+  }
+
+  onReadOnly(): void {
+    this.#hasPassed = false;
+    this.needsStop = false;
+    this.#wasDown = true;
+    this.#branches = [];
+  }
+
+  /** `hasAbandoned`: the job had `abandons`. */
+  onPromoted(hasAbandoned: boolean): void {
+    this.#hasPassed = true;
+    if (hasAbandoned) this.#onResumed();
+  }
+
+  /** The first measure of a gap is the best: a later one no longer has the reading from before it. */
+  #onResumed(): void {
+    if (this.#missing !== undefined && this.#missing.id !== this.resumedWithout?.id)
+      this.resumedWithout = this.#missing;
+    this.#missing = undefined;
+  }
+
+  /** A quick restore may fit between two readings. */
+  hasShrunk({ history }: DataFacts): boolean {
+    return history !== undefined && shortfall(history.branches, this.#branches) > 0;
+  }
+
+  /** Takes a reading of the writable source; returns whether others may rely on it. */
+  onPrimary(known: Known): boolean {
+    this.#hasPassed = this.passes(known);
+    if (!this.#hasPassed) return false;
+    this.#hasWatched = true;
+    if (known.facts.history !== undefined) this.#branches = newestOf(known.facts.history);
+    return true;
+  }
+
+  passes(known: Known): boolean {
+    if (this.#hasPassed) return true;
+    if (!this.#isSource(known)) return this.#hasConfirmed(known);
+    const { reached, elsewhere, doubt } = expectedOf(known);
+    // Only the job compares fingerprints. A successor has been a standby, and its election must not wait for a job.
+    const mayBeRewritten = this.#wasDown && (this.#hasWatched || !known.isSuccessor);
+    if (mayBeRewritten && reached.some(({ fingerprint }) => fingerprint !== undefined)) return false;
+    const own = known.facts.history?.branches ?? [];
+    return (
+      doubt === undefined && !this.#isPending(known) && shortfall(own, longest(reached, elsewhere)) === 0
+    );
+  }
+
+  /** The job whose reading decides; null: it is too early. */
+  jobFor(known: Known): DataJob | null {
+    if (!this.#isSource(known)) return { kind: "start" };
+    return this.#isPending(known) ? null : this.inspection(known);
+  }
+
+  inspection(known: Known): DataJob {
+    return { kind: "inspect", expected: expectedOf(known).reached };
+  }
+
+  onBegun(known: Known): void {
+    this.#asked = known;
+  }
+
+  /** The outcome of a job that has just ended: a failure, if it was for this test and the database has not passed. */
+  evaluate(job: DataJob, outcome: StepOutcome, now: Known): StepOutcome {
+    const asked = this.#asked;
+    this.#asked = null;
+    if (asked === null || job.kind === "stop") return outcome;
+    const failure = (message: string, retriable: boolean): StepOutcome => ({
+      ...outcome,
+      kind: "failed",
+      code: "database_behind",
+      message,
+      retriable,
+    });
+    if (job.kind === "start") {
+      if (outcome.kind !== "done" || this.#hasConfirmed(now)) return outcome;
+      const remedy = `bring the former primary back, or accept the loss with ${forceCommand(this.#group, this.#site)}`;
+      // It may still be replaying its log.
+      return failure(`the standby does not show all that was confirmed in its name: ${remedy}`, true);
+    }
+    const { role, history } = now.facts;
+    if (outcome.kind !== "done" || history === undefined) {
+      this.needsStop = role === "primary" && this.#wasDown && !this.#hasPassed;
+      return outcome.kind === "done" ? failure("its history is not known", true) : outcome;
+    }
+    // The standbys of a running primary may have overtaken this reading.
+    const expected = expectedOf(role === "primary" ? asked : now);
+    this.behind = evaluateHistory(history, expected);
+    this.#hasPassed = this.behind === undefined;
+    this.#missing = this.#hasPassed
+      ? missingLog(history.branches, expected.reached, role === "primary")
+      : undefined;
+    if (role === "primary") this.#onResumed();
+    this.needsStop = role === "primary" && !this.#hasPassed;
+    return this.behind === undefined
+      ? outcome
+      : failure(describeBehind(this.behind, this.#group, this.#site), false);
+  }
+
+  /** What the source gives up if it is promoted now. */
+  abandons(known: Known): readonly Branch[] | undefined {
+    if (!this.#isSource(known) || known.facts.member === "spare") return undefined;
+    const { reached, abandons } = expectedOf(known);
+    const { role, history } = known.facts;
+    const isShort = role !== "primary" && shortfall(history?.branches ?? [], reached) > 0;
+    return abandons ?? (isShort ? reached : undefined);
+  }
+
+  #isSource({ data }: Known): boolean {
+    return data?.source?.site === this.#site;
+  }
+
+  #isPending({ data, facts }: Known): boolean {
+    const hasKeptRunning = facts.role === "primary" && !this.#wasDown;
+    const knowsEnough = this.#hasWatched && data?.source?.token !== 0;
+    return data?.expected?.isPending === true && !knowsEnough && !hasKeptRunning;
+  }
+
+  #hasConfirmed({ data, facts }: Known): boolean {
+    const confirmed = data?.expected?.confirmed.find(({ site }) => site === this.#site);
+    return !isShortOf(facts, confirmed?.position ?? 0);
+  }
+}
+
+function expectedOf({ data, reading, isSuccessor }: Known): Expected {
+  const expected = data?.expected ?? NOTHING_EXPECTED;
+  return {
+    ...expected,
+    reached: longest(expected.reached, reading?.branches ?? []),
+    elsewhere: isSuccessor ? [] : longest(expected.elsewhere, confirmedByAll(expected, reading)),
+  };
+}
+
+/**
+ * What every standby had confirmed at the source's last reading, if one of them can take over. Their own reports come
+ * through the leader, so a server that restarts quickly would be compared with outdated ones.
+ */
+function confirmedByAll(expected: Expected, reading: SourceReading | undefined): readonly Branch[] {
+  const head = reading?.branches?.at(-1);
+  if (reading === undefined || head === undefined) return [];
+  if (expected.elsewhere.length === 0 || expected.confirmed.length === 0) return [];
+  const lags = expected.confirmed.map(
+    ({ site }) => reading.position - (reading.followers.find((one) => one.site === site)?.position ?? 0),
+  );
+  const length = head.length - Math.max(0, ...lags);
+  return length > 0 ? [{ id: head.id, length }] : [];
+}

@@ -1,0 +1,145 @@
+/** What the source's database must contain, from all that one witness knows (docs/internals/protocol.md, C8). */
+import type { SiteId } from "../../base/ids.js";
+import {
+  type Behind,
+  type Expected,
+  hasAllWrites,
+  isSourceInDoubt,
+  isSourceUnwatched,
+  mayBeWritable,
+} from "../../model/database/data.js";
+import {
+  type Branch,
+  behindAnother,
+  evaluateHistory,
+  longest,
+  newestOf,
+} from "../../model/database/history.js";
+import { grantEpoch, runningPlan } from "../../model/group.js";
+import { confirmedAt, type DataEvidence, heardAt } from "./evidence.js";
+
+/** With these reasons for staying, a source that waited for a failover would wait for a person. */
+const NO_FAILOVER: readonly (string | null)[] = ["no_candidate", "all_down", "budget_spent"];
+
+/** `isFit`: whether a site could take over. */
+export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => boolean): Expected {
+  const { state, limits, reading, leaseMs } = evidence;
+  const others = otherSites(evidence);
+  const isInDoubt = isSourceInDoubt(state);
+  const mayTakeOver = (site: SiteId): boolean =>
+    isReporting(evidence, site) && !NO_FAILOVER.includes(state.notedCode) && isFit(site);
+  const received = (site: SiteId): readonly Branch[] => receivedBy(evidence, site);
+  const sourceKnownMs = (state.source && heardAt(evidence, state.source.site)?.knownMs) ?? evidence.awakeMs;
+  const isAwaited = (site: SiteId): boolean =>
+    (isInDoubt || hasFollowed(evidence, site)) &&
+    !isKnown(evidence, site) &&
+    (heardAt(evidence, site)?.knownMs ?? sourceKnownMs) < 2 * leaseMs;
+  const doubt = isInDoubt ? whyUnproven(evidence) : undefined;
+  const isForced = runningPlan(state)?.acceptsLoss === true;
+  const later = others.map((site) => ({ site, branches: laterAt(evidence, site) }));
+  const elsewhere = isInDoubt
+    ? longest(...later.map(({ branches }) => branches))
+    : longest(...others.filter(mayTakeOver).map(received));
+  // A server that its site has elected is compared only with `reached`.
+  const required = isSourceUnwatched(state) ? [elsewhere] : [];
+  return {
+    reached: longest(
+      state.reached?.branches ?? [],
+      reading?.branches ?? [],
+      ...others.map(received),
+      ...required,
+    ),
+    elsewhere,
+    lossBytes: limits.lossBytes ?? 0,
+    confirmed: isForced ? [] : others.map((site) => ({ site, position: leastAt(evidence, site) })),
+    ...(doubt && { doubt }),
+    ...(isInDoubt && later.length > 0 && { later }),
+    ...(others.some(isAwaited) && { isPending: true }),
+    ...(state.reached?.abandons && { abandons: state.reached.abandons }),
+  };
+}
+
+/**
+ * Why the source may not resume. Its agent finds that out under a lease; after a restore or a takeover there is none
+ * yet, so the witness compares the reports itself.
+ */
+export function behindOf(evidence: DataEvidence): Behind | undefined {
+  const { state } = evidence;
+  const { behind: claimed, facts } = (state.source && heardAt(evidence, state.source.site)?.claim) ?? {};
+  const behind = claimed?.epoch === state.source?.epoch ? claimed : undefined;
+  const history = facts?.role === "standby" ? facts.history : undefined;
+  if (!isSourceInDoubt(state)) return behind;
+  const expected = expectedOf(evidence, () => false);
+  if (history === undefined) return behind && (behindAnother(behind, expected.later) ?? behind);
+  return behindAnother(history, expected.later) ?? evaluateHistory(history, expected) ?? behind;
+}
+
+/** A silent site is no reason to stay down, unless the data may have moved there. */
+function whyUnproven(evidence: DataEvidence): string | undefined {
+  const { ticket } = evidence.state;
+  const isMissed = (seen: number): boolean =>
+    ticket.unconfirmed === true ? seen > ticket.epoch : seen > grantEpoch(ticket) && seen < ticket.epoch;
+  const hasMissedSwitch = [...evidence.sites.keys()].some((site) =>
+    heardAt(evidence, site)?.seen.some(isMissed),
+  );
+  const unknown = otherSites(evidence).find((site) => !isKnown(evidence, site));
+  const isUnwatched = isSourceUnwatched(evidence.state);
+  const cause = isUnwatched ? "the group was removed" : "the witnesses have missed a switch";
+  return unknown === undefined || !(hasMissedSwitch || isUnwatched)
+    ? undefined
+    : `${cause}, and the database at ${unknown} does not show whether it has later writes`;
+}
+
+/** The position that a standby must show before its promotion: what it has confirmed, as far as `loss` demands that. */
+function leastAt(evidence: DataEvidence, site: SiteId): number {
+  const { state, limits, reading } = evidence;
+  if (hasAllWrites(state, site)) return confirmedAt(evidence, site) ?? 0;
+  const follower = reading?.followers.find((one) => one.site === site);
+  return Math.max(0, Math.min(follower?.position ?? 0, (reading?.position ?? 0) - (limits.lossBytes ?? 0)));
+}
+
+function otherSites({ sites, state }: DataEvidence): readonly SiteId[] {
+  return [...sites.keys()].filter((site) => site !== state.source?.site);
+}
+
+export function isReporting(evidence: DataEvidence, site: SiteId): boolean {
+  return (heardAt(evidence, site)?.ageMs ?? Number.POSITIVE_INFINITY) <= evidence.leaseMs;
+}
+
+/** A database that waits for consent has been compared already. */
+export function isKnown(evidence: DataEvidence, site: SiteId): boolean {
+  const facts = heardAt(evidence, site)?.claim.facts;
+  if (facts === undefined) return false;
+  // An old report may be from before the removal, and a writable database may be taking writes.
+  if (isSourceUnwatched(evidence.state) && (!isReporting(evidence, site) || mayBeWritable(facts)))
+    return false;
+  return facts.history !== undefined || facts.role === "empty" || facts.diverged?.isWaiting === true;
+}
+
+/** Any other site may have writes that a failover or an operator has given up. */
+function hasFollowed({ state, reading }: DataEvidence, site: SiteId): boolean {
+  return [...(state.reached?.followers ?? []), ...(reading?.followers ?? [])].some(
+    (one) => one.site === site,
+  );
+}
+
+/** The branch that the source was last known to write. */
+function headOf({ state, reading }: DataEvidence): string | undefined {
+  return (reading?.branches ?? state.reached?.branches)?.at(-1)?.id;
+}
+
+/** What a standby has of that branch. A later one of its own comes from a promotion that acknowledged nothing. */
+function receivedBy(evidence: DataEvidence, site: SiteId): readonly Branch[] {
+  const heard = heardAt(evidence, site);
+  if (heard === undefined || !hasFollowed(evidence, site)) return [];
+  const present = isReporting(evidence, site) ? newestOf(heard.claim.facts.history) : [];
+  return longest(heard.followed, present).filter(({ id }) => id === headOf(evidence));
+}
+
+/** The site may have been the source since the log ends, unless it left the source's history before that. */
+function laterAt(evidence: DataEvidence, site: SiteId): readonly Branch[] {
+  const { history, diverged } = heardAt(evidence, site)?.claim.facts ?? {};
+  const head = headOf(evidence);
+  const isDescendant = head === undefined || history?.branches.some(({ id }) => id === head) === true;
+  return isDescendant && diverged?.isWaiting !== true ? newestOf(history) : [];
+}

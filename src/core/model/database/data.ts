@@ -1,0 +1,358 @@
+/**
+ * What the core knows about a group's database: roles and positions, never a product.
+ *
+ * The *source* is the site whose database has every acknowledged write. A newly promoted database acknowledges nothing
+ * until the log names it as the source, so a switch that fails before then can go back without loss.
+ * docs/internals/protocol.md has the rules (C1 to C12).
+ */
+import type { Epoch, LogIndex, SiteId } from "../../base/ids.js";
+import type { GroupConfig } from "../config.js";
+import type { GroupState, Plan, StepOutcome } from "../state.js";
+import type { Branch, DataHistory, HistoryLimits } from "./history.js";
+import type { MissingLog } from "./resumed.js";
+
+/** The name under which witnesses evaluate whether a site's data is fit, as a check for promotion. */
+export const DATA_TARGET = "database state";
+/** The code of an agent's fault while its rejoin needs an operator. */
+export const REJOIN_WAITS = "rejoin_waits";
+/** The code of the primary's fault while another server streams under a standby's name. */
+export const STANDBY_IMPOSTOR = "standby_impostor";
+/** A rejoin discards up to this many transactions without asking. */
+export const DISCARD_MAX = 10;
+/** How long a host may take to stop its database after the lease has ended. Unit: ms. */
+export const DATA_STOP_MS = 250;
+
+/** Where the history is counted, each log file adds this much to a position: a standby does not know their sizes. */
+export const LOG_FILE_BYTES = 2 ** 32;
+
+export interface DataConfig {
+  /** How far behind a standby may be and still take over. Null: `loss: none`. */
+  readonly lossBytes: number | null;
+  /** How long it may need to apply what it has received. */
+  readonly applyMs: number;
+  /** Without a synchronous standby, commits wait. Absent: the primary continues alone. */
+  readonly isStrict?: boolean;
+}
+
+/**
+ * `primary`: writable. `standby`: answers, read-only. `stopped`: has data and is certainly not writable, but does not
+ * answer; so also while it starts as a standby, or is being rebuilt. `unknown`: it may be writable.
+ */
+export const DATA_ROLES = ["primary", "standby", "stopped", "empty", "unknown"] as const;
+
+/**
+ * A server's place in a site whose servers elect a leader among themselves. `leader`: it leads them, or was their last
+ * primary and has no successor. `spare`: another one leads. `leaderless`: none does.
+ */
+export const MEMBER_STATES = ["leader", "spare", "leaderless"] as const;
+
+/** One reading of a database. Positions are bytes of log, and 0 if it does not answer. */
+export interface DataFacts {
+  readonly role: (typeof DATA_ROLES)[number];
+  /** The branch of history that it writes or has received; empty if it does not answer. */
+  readonly timeline: string;
+  /** The end of a primary's log, or of what a standby has received and stored. */
+  readonly position: number;
+  /** The whole writes that it has stored, or fewer while it still replays them. Absent: unknown. */
+  readonly history?: DataHistory;
+  /** Primary: a token that changes when clients write, but not with test writes, markers or checkpoints. */
+  readonly activity?: string;
+  /**
+   * Why it does not answer; why a standby could not be promoted, such as a paused replay; or why nobody knows whether a
+   * primary takes writes.
+   */
+  readonly problem?: string;
+  /** Role `unknown`: it recovers from a crash, so it takes no writes now, but may at any moment. */
+  readonly isRecovering?: true;
+  /** It answers, and its driver has work for an `upkeep` job. */
+  readonly needsUpkeep?: true;
+  /** Absent: it is the only server at its site. */
+  readonly member?: (typeof MEMBER_STATES)[number];
+  /** Why its kind cannot keep `loss: none`; absent: it can. */
+  readonly whyAsynchronous?: string;
+  /** Not writable now, but it would be if somebody started it, or its site elected it. */
+  readonly startsWritable?: boolean;
+  /** Primary: the sites that stream from it. Absent: none. */
+  readonly followers?: readonly Follower[];
+  /** Primary: servers that stream under a site's name, but are not its managed standby. Absent: none. */
+  readonly impostors?: readonly Impostor[];
+  /** Primary: the sites that each commit waits for. Absent: none. */
+  readonly waitsFor?: readonly SiteId[];
+  /** Primary: it acknowledges no commit until the next `sync` job. */
+  readonly holdsCommits?: boolean;
+  /** Primary: its last `sync` job had `awaitsStandby`. */
+  readonly awaitsStandby?: boolean;
+  /** Primary: the log that it keeps for the other sites. */
+  readonly retainedBytes?: number;
+  /** Standby: the site that it streams from, with a history that is known to match. */
+  readonly following?: SiteId;
+  /** Standby: the estimated time to apply what it has received. */
+  readonly applyMs?: number;
+  /** Standby: the reader that its replay waits for. `applyMs` leaves that wait out, because the agent can end it. */
+  readonly blockingReader?: string;
+  /** What a running rejoin is doing, such as "copying: 1.2 GB of 8 GB". */
+  readonly progress?: string;
+  /** What the last rejoin found only here. It outlasts that rejoin and restarts, until the next promotion. */
+  readonly diverged?: Diverged;
+  /** Why clients could not write, if this were their primary. Absent: no reason is known. */
+  readonly writeFailure?: WriteFailure;
+  /** Absent: the disks of its data and log have room, or nothing is known about them. */
+  readonly disk?: DiskProblem;
+}
+
+/** The part of a reading that leaves the agent. */
+type ReportedFacts = Omit<DataFacts, "writeFailure" | "isRecovering" | "needsUpkeep">;
+
+export interface WriteFailure {
+  /** In the server's words, where it has any. */
+  readonly why: string;
+  /** The server or the file system has confirmed a storage error, so another site may do better. */
+  readonly isStorage: boolean;
+}
+
+export interface DiskProblem {
+  readonly why: string;
+  /** It is full, out of inodes or quota, read-only or broken. False: it is nearly full. */
+  readonly hasFailed: boolean;
+}
+
+export interface Follower {
+  readonly site: SiteId;
+  /** What it has confirmed as stored. */
+  readonly position: number;
+}
+
+export interface Impostor extends Follower {
+  /** Where it connects from. */
+  readonly address: string;
+}
+
+/** Writes that the source does not have. */
+export interface Diverged {
+  /** Identifies exactly these writes, so that consent to discard them covers no others. */
+  readonly id: string;
+  /** Null: they cannot be counted, as in an unrelated database. */
+  readonly transactions: number | null;
+  /** The directory on that host in which they are kept. */
+  readonly keptIn: string;
+  /** Nothing is discarded until an operator agrees. */
+  readonly isWaiting: boolean;
+}
+
+/** The source's latest reading. Agents and witnesses pass it on, so that it outlives the source (last-reading.ts). */
+export interface SourceReading {
+  /** That of the `DataSource`. */
+  readonly epoch: Epoch;
+  /** The agent's process, and the number of the reading in it. */
+  readonly incarnation: number;
+  readonly seq: number;
+  readonly timeline: string;
+  readonly position: number;
+  /** The newest of its history. Absent: its agent is of an older release. */
+  readonly branches?: readonly Branch[];
+  /** With `loss: none`, their positions include what impostors have confirmed. */
+  readonly followers: readonly Follower[];
+  readonly ageMs: number;
+  /** For how long after it the source is known to have kept its lease without being read. */
+  readonly unreadMs: number;
+}
+
+/** The replicated record of where the data is. */
+export interface DataSource {
+  readonly site: SiteId;
+  /** The epoch under which it became the source, or a later one that an accepted restore has taken. */
+  readonly epoch: Epoch;
+  /** The other sites that have every acknowledged write, because each commit waits for them. */
+  readonly synced: readonly SiteId[];
+  /**
+   * The sites that a switch without loss has left behind, until they are synced again. Whatever only they have was
+   * still waiting for its commit, so no client relies on it. Absent: none.
+   */
+  readonly covers?: readonly SiteId[];
+  /** That of the request that wrote this record; 0 after a restore, until the source is writable again. */
+  readonly token: number;
+}
+
+/** The replicated record of how far the source has got. */
+export interface Reached {
+  readonly branches: readonly Branch[];
+  readonly activity: string;
+  /** The sites that have ever streamed from this source, with their last recorded positions. */
+  readonly followers: readonly Follower[];
+  /** Cluster time. */
+  readonly atMs: number;
+  /** What an accepted restore has given up; absent once the source has resumed. */
+  readonly abandons?: readonly Branch[];
+  /** The group has been out of the configuration since. */
+  readonly wasRemoved?: true;
+}
+
+/** What a database must have before it is made writable. */
+export interface Expected extends HistoryLimits {
+  /** The standbys, each with the part of its confirmations that it must still have. */
+  readonly confirmed: readonly Follower[];
+  /** A standby that may have more is about to report. */
+  readonly isPending?: boolean;
+  readonly abandons?: readonly Branch[];
+}
+
+export const NOTHING_EXPECTED: Expected = { reached: [], elsewhere: [], lossBytes: 0, confirmed: [] };
+
+/** The source's database has gone back in time. */
+export interface Behind {
+  /** The newest that it has now, so that accepting this restore covers no older one. */
+  readonly branches: readonly Branch[];
+  readonly why: string;
+  /** A site that has the missing writes, but that no failover would go to. */
+  readonly newer?: SiteId;
+  /** It is only suspected, because another site cannot be read. */
+  readonly isUnproven?: true;
+}
+
+/** The holder's request to be recorded as the source. It applies only while the record's token is `after` (0: none). */
+export interface SyncRequest {
+  readonly epoch: Epoch;
+  readonly after: number;
+  readonly token: number;
+  readonly synced: readonly SiteId[];
+}
+
+/** An operator's last `rejoin` for a site. */
+export interface RejoinRequest {
+  readonly site: SiteId;
+  readonly index: LogIndex;
+  /** The `Diverged.id` that may be discarded. */
+  readonly discard?: string;
+}
+
+export type DataCommand =
+  /** `branches`: those of a new source, which may be lost and restored before its first reading is heard. */
+  | ({ readonly kind: "synced"; readonly group: string; readonly branches?: readonly Branch[] } & SyncRequest)
+  /** Here and below, `epoch` is that of the `DataSource`. */
+  | ({ readonly kind: "reached"; readonly group: string; readonly epoch: Epoch } & Omit<
+      Reached,
+      "atMs" | "abandons" | "wasRemoved"
+    >)
+  | {
+      readonly kind: "accept_restore";
+      readonly group: string;
+      readonly epoch: Epoch;
+      readonly branches: readonly Branch[];
+      readonly abandons: readonly Branch[];
+      readonly by: string;
+      /** For the history: what is given up. */
+      readonly detail: string;
+    }
+  | ({
+      readonly kind: "rejoin";
+      readonly group: string;
+      readonly by: string;
+      /** For the history: what only that site has. */
+      readonly detail?: string;
+    } & Omit<RejoinRequest, "index">);
+
+/** What an agent reports about its database. */
+export interface DataClaim {
+  readonly facts: ReportedFacts;
+  /** It is the source and has the ticket, or an observed primary, but has taken no writes for that long. */
+  readonly unwritable?: WriteFailure & { readonly forMs: number };
+  readonly reading?: SourceReading;
+  readonly request?: SyncRequest;
+  /** Why the last rejoin failed, while the database does not follow the source. */
+  readonly rejoinFailure?: string;
+  /** `epoch`: that of the `DataSource`. */
+  readonly behind?: Pick<Behind, "branches" | "why"> & { readonly epoch: Epoch };
+  /** What it lacked when it last resumed as the source. It lasts until its next rejoin. */
+  readonly resumedWithout?: MissingLog;
+  /** This standby has less than the source says that it has confirmed. */
+  readonly disputes?: boolean;
+  /** Absent: the agent is of an older release, which would ignore `data.strict`. */
+  readonly knowsStrict?: boolean;
+  /** The last test write. */
+  readonly verified?: { readonly epoch: Epoch; readonly outcome: StepOutcome };
+}
+
+/** What the leader tells the agents of a group that has `data`. */
+export interface DataReply {
+  /** `loss: none`. */
+  readonly isSynchronous: boolean;
+  readonly isStrict?: boolean;
+  /** A plan is taking the ticket elsewhere, so a stopped database must stay stopped. */
+  readonly isLeaving: boolean;
+  readonly isOnHold: boolean;
+  readonly source?: DataSource;
+  readonly reading?: SourceReading;
+  /** Absent: there is no source, or the leader is of an older release. */
+  readonly expected?: Expected;
+  /** For the agent's own site. */
+  readonly rejoin?: RejoinRequest;
+}
+
+/** What a switch may have lost. Both 0: nothing. Null: unknown. */
+export interface DataLoss {
+  /** How far the new site was behind the source's last reading. */
+  readonly behindBytes: number | null;
+  /** For how long the source may have gone on writing after that reading. */
+  readonly unseenMs: number | null;
+  /** Why both are 0: the old primary was drained, or its commits waited for the new site. */
+  readonly basis?: "drained" | "synced";
+  /** What the old primary's rejoin has since found only there. */
+  readonly setAside?: Pick<Diverged, "transactions">;
+}
+
+/** A group's data as one witness sees it, for people. */
+export interface DataStatus extends DataConfig {
+  readonly sites: readonly SiteData[];
+  /** For the leader's own use. `abandons`: all that the source is known to have had. */
+  readonly behind?: Behind & { readonly abandons: readonly Branch[] };
+}
+
+export interface SiteData {
+  readonly site: SiteId;
+  /** Null: no agent there has reported a database. */
+  readonly facts: DataFacts | null;
+  /** The time since that report. */
+  readonly ageMs: number | null;
+  /** Null: unknown, or it is the source. */
+  readonly behindBytes: number | null;
+  readonly isSynced: boolean;
+  /** Why it could not take over; null: it could, or it is the source. */
+  readonly unfit: string | null;
+  readonly rejoinFailure?: string;
+}
+
+/** Whether the log vouches that `site` has every acknowledged write. */
+export function hasAllWrites({ source }: GroupState, site: SiteId): boolean {
+  return source !== undefined && (source.site === site || source.synced.includes(site));
+}
+
+/** Whether the plan has stopped the source, and its new site has confirmed all of the source's log. */
+export function hasDrained(plan: Plan, source: DataSource | undefined): boolean {
+  const isDone = plan.steps.some(({ step, outcome }) => step === "drain" && outcome?.kind === "done");
+  return isDone && plan.from === source?.site && plan.leavesDownSite !== true;
+}
+
+/** Whether the data may have moved without this log's knowledge, as before a restore of the witnesses or a takeover. */
+export function isSourceInDoubt({ source, reached, agentFaults = [] }: GroupState): boolean {
+  if (source === undefined || reached?.abandons !== undefined) return false;
+  return source.token === 0 || agentFaults.some(({ seen }) => seen !== undefined);
+}
+
+/** Whether the group is back after its removal, and anybody may have changed its databases meanwhile. */
+export function isSourceUnwatched(state: GroupState): boolean {
+  return state.reached?.wasRemoved === true && isSourceInDoubt(state);
+}
+
+/** Whether `loss: none` forbids promoting `site`. The ticket's site passed this test when it got the ticket. */
+export function isUnsynced({ data }: GroupConfig, state: GroupState, site: SiteId): boolean {
+  if (data?.lossBytes !== null || state.source === undefined) return false;
+  return !hasAllWrites(state, site) && state.ticket.site !== site;
+}
+
+export function mayHaveLost(loss: DataLoss | undefined): boolean {
+  return loss !== undefined && (loss.behindBytes !== 0 || loss.unseenMs !== 0);
+}
+
+export function mayBeWritable({ role }: DataFacts): boolean {
+  return role === "primary" || role === "unknown";
+}

@@ -1,0 +1,108 @@
+/**
+ * What a database contains, in a form that shows whether it has gone back in time (docs/internals/protocol.md, C8).
+ *
+ * A position alone cannot show that: a restored server may begin another branch, and pass the old position there.
+ */
+import type { SiteId } from "../../base/ids.js";
+import type { Behind } from "./data.js";
+import { formatBytes } from "./text.js";
+
+/** A driver reports at most this many branches, the newest ones. */
+export const BRANCHES_MAX = 16;
+/** Fewer are compared, so that a branch which a driver no longer lists does not pass for a lost one. */
+const COMPARED_MAX = 4;
+
+/** The writes that one primary has made in a row, such as a timeline of PostgreSQL. */
+export interface Branch {
+  /** The same on every server that has any of these writes, and different in an unrelated database. */
+  readonly id: string;
+  /** How much of the branch this server has. */
+  readonly length: number;
+  /**
+   * Identifies a primary's last write, in its driver's own format. An older copy that somebody starts writable
+   * continues the same branch, and may pass its former length with other writes.
+   */
+  readonly fingerprint?: string;
+}
+
+/** A restart, a promotion, or a crash that loses no write never shortens or renames a branch. */
+export interface DataHistory {
+  /** Oldest first. A primary's last branch is the one that it writes, even while that is empty. */
+  readonly branches: readonly Branch[];
+  /** True: lengths are numbers of transactions. Absent: bytes. */
+  readonly isCounted?: boolean;
+  /** Only from an `inspect` job: it has another write where one of the job's fingerprints was taken. */
+  readonly isRewritten?: boolean;
+}
+
+/** Adds a primary's fingerprint, if it has one, to the branch that it writes. */
+export function withFingerprint(history: DataHistory, fingerprint: string | null): DataHistory {
+  const last = history.branches.at(-1);
+  if (last === undefined || fingerprint === null) return history;
+  return { ...history, branches: history.branches.with(-1, { ...last, fingerprint }) };
+}
+
+/** The branches against which a later reading is checked. */
+export function newestOf(history: DataHistory | undefined): readonly Branch[] {
+  return history?.branches.slice(-COMPARED_MAX) ?? [];
+}
+
+/** How much of `expected` a database lacks. Infinite if it has none of those branches. */
+export function shortfall(own: readonly Branch[], expected: readonly Branch[]): number {
+  const lengths = new Map(own.map(({ id, length }) => [id, length]));
+  if (expected.length > 0 && !expected.some(({ id }) => lengths.has(id))) return Number.POSITIVE_INFINITY;
+  return expected.reduce((sum, { id, length }) => sum + Math.max(0, length - (lengths.get(id) ?? 0)), 0);
+}
+
+/** Each branch once, with its greatest length and its latest fingerprint. */
+export function longest(...lists: readonly (readonly Branch[])[]): readonly Branch[] {
+  const merged = new Map<string, Branch>();
+  for (const branch of lists.flat()) {
+    const known = merged.get(branch.id) ?? branch;
+    merged.set(branch.id, known.length > branch.length ? { ...branch, ...known } : { ...known, ...branch });
+  }
+  return [...merged.values()].slice(-BRANCHES_MAX);
+}
+
+/** What the source is compared with. */
+export interface HistoryLimits {
+  /** What it is known to have had. A crash may have taken up to `lossBytes` of that. */
+  readonly reached: readonly Branch[];
+  readonly lossBytes: number;
+  /** What a move to another site would keep, so that none of it need be lost. */
+  readonly elsewhere: readonly Branch[];
+  /** Why no history can be shown to be the newest (`doubt` is the wire name). */
+  readonly doubt?: string;
+  /** Whose writes are in `elsewhere`, while no failover would go there. It only names the site, and decides nothing. */
+  readonly later?: readonly SiteHistory[];
+}
+
+export interface SiteHistory {
+  readonly site: SiteId;
+  readonly branches: readonly Branch[];
+}
+
+/** Undefined: the source may resume with this history. */
+export function evaluateHistory(history: DataHistory, limits: HistoryLimits): Behind | undefined {
+  const [branches, why] = [newestOf(history), whyBehind(history, limits)];
+  if (why !== null) return behindAnother(history, limits.later) ?? { branches, why };
+  return limits.doubt === undefined ? undefined : { branches, why: limits.doubt, isUnproven: true };
+}
+
+/** Undefined: none of these sites has writes that this history lacks. */
+export function behindAnother(history: DataHistory, later: readonly SiteHistory[] = []): Behind | undefined {
+  const newer = later.find(({ branches }) => shortfall(history.branches, branches) > 0)?.site;
+  return newer && { branches: newestOf(history), newer, why: `site ${newer} has writes that it lacks` };
+}
+
+function whyBehind(
+  { branches, isCounted, isRewritten }: DataHistory,
+  { reached, lossBytes, elsewhere }: HistoryLimits,
+): string | null {
+  const missing = shortfall(branches, reached);
+  if (missing === Number.POSITIVE_INFINITY) return "it is new, or much older than it was";
+  if (isCounted === true && missing > 0) return `it lacks up to ${missing} of the transactions that it had`;
+  if (missing > lossBytes) return `it lacks ${formatBytes(missing)} of the log that it had`;
+  if (isRewritten === true) return "it lacks writes that it had, although its log is long enough";
+  return shortfall(branches, elsewhere) > 0 ? "another site has writes that it lacks" : null;
+}

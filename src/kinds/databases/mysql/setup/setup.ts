@@ -1,0 +1,240 @@
+/** MySQL and MariaDB in the guided setup. */
+import { readFile, readlink } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { abortAfter } from "../../../../io/deadline.js";
+import { shellWord } from "../../../../io/exec/shell-word.js";
+import { exists } from "../../../../io/files.js";
+import { list } from "../../directory.js";
+import { run } from "../../programs.js";
+import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
+import {
+  type Instance,
+  type Needs,
+  notServing,
+  type Product,
+  SetupError,
+  type Start,
+  type Task,
+} from "../../setup/product.js";
+import { readVariables, unmetOptions } from "../cautions.js";
+import { blocksHosts, SETTINGS } from "../check.js";
+import { MARIADB } from "../mariadb.js";
+import { MYSQL } from "../mysql.js";
+import { isOn, parseOptions, Server } from "../server.js";
+import { codeOf, type Row } from "../session.js";
+import { accountLines } from "./accounts.js";
+
+const QUERY_MS = 15_000;
+/** The folders that the packages' option files include. */
+const INCLUDED: Readonly<Record<string, readonly string[]>> = {
+  [MARIADB.name]: ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"],
+  [MYSQL.name]: ["/etc/mysql/mysql.conf.d"],
+};
+/** These take effect at once, with SET GLOBAL. */
+const DYNAMIC = ["sync_binlog", "innodb_flush_log_at_trx_commit", "gtid_strict_mode", "max_connect_errors"];
+const ANY_ADDRESS = ["", "*", "0.0.0.0", "::"];
+const OWN_SCHEMAS = /^(mysql|sys|performance_schema|test|lost\+found|[#.].*)$/;
+
+export const MYSQL_FAMILY: Product = {
+  names: /^(mysql|maria)/,
+  installed: async () => [],
+  locate,
+  async needs(task) {
+    const { instance, place, hosts, serving, password } = task;
+    const { kind, name, data, unit, bin, config } = instance;
+    const file = await optionFileOf(instance);
+    const keys = { ...(config && { config }), secretFile: password.file, readOnlyFile: `${file}.pointsman` };
+    const settings = { kind, data, unit, bin, config, hosts, user: "pointsman", ...keys };
+    const server = new Server(name === MYSQL.name ? MYSQL : MARIADB, settings, place);
+    const prepare = place.site === serving ? atPrimary : atStandby;
+    return {
+      keys,
+      ...(await prepare(server, task, file, abortAfter(600_000)).finally(() => server.sql.end())),
+    };
+  },
+};
+
+async function locate({ unit, pid, argv: [program = "", ...words] }: Start): Promise<Instance | null> {
+  if (!/^(mysqld|mariadbd)$/.test(basename(program))) return null;
+  const ask = (...options: string[]): Promise<string> =>
+    run(program, [program, ...options], { timeoutMs: QUERY_MS });
+  const version = await ask("--version");
+  const dialect = version.includes("MariaDB") ? MARIADB : MYSQL;
+  const number = /Ver (\S+)/.exec(version)?.[1] ?? "";
+  if (number.localeCompare(dialect.since, "en", { numeric: true }) < 0)
+    throw new SetupError(
+      `the server has version ${number}: the agent needs ${dialect.name} ${dialect.since} or later`,
+    );
+  if (words.some((word) => /^--defaults-(group-suffix|extra-file)=/.test(word)))
+    throw new SetupError(
+      `${dialect.name} shares its option files with others: give it its own, with --defaults-file`,
+    );
+  const config = words.find((word) => word.startsWith("--defaults-file="))?.replace(/.*?=/, "") ?? null;
+  const printed = await ask(...(config === null ? [] : [`--defaults-file=${config}`]), "--print-defaults");
+  const { port = "3306", datadir = "/var/lib/mysql" } = parseOptions(`${printed} ${words.join(" ")}`);
+  return {
+    kind: dialect === MYSQL ? "mysql" : "mariadb",
+    name: dialect.name,
+    data: pid === null ? resolve(datadir) : await readlink(`/proc/${pid}/cwd`),
+    port: Number(port),
+    unit,
+    pid,
+    bin: /^\/usr\/s?bin$/.test(dirname(program))
+      ? null
+      : dirname(program).replace(/\/(sbin|libexec)$/, "/bin"),
+    config,
+  };
+}
+
+/** The file that is read last. */
+async function optionFileOf({ name, config }: Instance): Promise<string> {
+  if (config !== null) return config;
+  for (const folder of INCLUDED[name] ?? [])
+    if (await exists(folder)) return join(folder, "zz-pointsman.cnf");
+  return (await exists("/etc/mysql/my.cnf")) ? "/etc/mysql/my.cnf" : "/etc/my.cnf";
+}
+
+type Changes = Omit<Needs, "keys">;
+
+async function atPrimary(server: Server, task: Task, file: string, signal: AbortSignal): Promise<Changes> {
+  await task.password.make();
+  const running = await variablesOf(server, signal);
+  if (running !== null && (await server.state(signal)).upstream !== null) throw notServing(task);
+  const client = await clientOf(server, task.instance);
+  const changes = await reconfigure(server, task.instance, file, {}, { running, client });
+  // After the restart, so that the binary log has them.
+  const accounts = await accountLines(server, client, running !== null, signal);
+  return { ...changes, lines: [...changes.lines, ...accounts] };
+}
+
+async function atStandby(server: Server, task: Task, file: string, signal: AbortSignal): Promise<Changes> {
+  const { instance, serving } = task;
+  const read = (): Promise<Row> => server.remote(serving, (session) => readVariables(session, signal));
+  await task.password.fetch(() =>
+    read().then(Boolean, (error) => (isDenied(error) ? false : Promise.reject(error))),
+  );
+  const theirs = await read();
+  if (isOn(theirs["read_only"])) throw notServing(task);
+  if (theirs["version"]?.includes("MariaDB") !== (server.dialect === MARIADB))
+    throw new SetupError(
+      `site ${serving} runs version ${theirs["version"]}, but this host has ${instance.name}: install the same`,
+    );
+  const { server_id: id = "1" } = await server.options();
+  // Each standby takes another number.
+  const step = 1 + Object.keys(task.hosts).sort().indexOf(server.place.site);
+  const own = id === theirs["server_id"] ? { server_id: `${(Number(id) + step) % 2 ** 32}` } : {};
+  const running = instance.pid === null ? null : await variablesOf(server, signal);
+  if (running !== null && (await server.state(signal)).upstream !== null)
+    return reconfigure(server, instance, file, own, { running, client: await clientOf(server, instance) });
+  const lines = [
+    ...(await reconfigure(server, instance, file, own, null)).lines,
+    ...(await stayDownLines(instance)),
+  ];
+  if (instance.pid === null && (await server.dataFiles()).length === 0) return { lines };
+  const aside = await setAside(instance, await describeData(server), ["*.pem", "*.flag", basename(file)]);
+  return { lines: [...lines, ...aside.lines], harm: aside.harm };
+}
+
+function isDenied(error: unknown): boolean {
+  return codeOf(error).startsWith("ER_ACCESS_DENIED");
+}
+
+/** Null: the agent cannot log in yet. */
+async function variablesOf(server: Server, signal: AbortSignal): Promise<Row | null> {
+  if ((await server.options())["socket"] === undefined) return null;
+  return readVariables(server.sql, signal).catch((error) =>
+    isDenied(error) || codeOf(error) === "ER_HOST_NOT_PRIVILEGED" ? null : Promise.reject(error),
+  );
+}
+
+async function socketOf(server: Server, { pid, data }: Instance): Promise<string> {
+  const { socket } = await server.options();
+  if (socket?.startsWith("/")) return socket;
+  const listed = pid === null ? "" : await run("listing the sockets", ["ss", "-Hxlp"]);
+  const paths = listed
+    .split("\n")
+    .flatMap((line) => (line.includes(`pid=${pid},`) && /\/\S+/.exec(line)?.[0]) || []);
+  return paths.find((path) => !path.includes("mysqlx")) ?? join(data, "mysql.sock");
+}
+
+/** A command that runs SQL as the administrator. It asks for a password if root needs one. */
+async function clientOf(server: Server, instance: Instance): Promise<string> {
+  const words = [await server.program(instance.kind), "-u", "root", "-S", await socketOf(server, instance)];
+  const asks = await run("logging in", [...words, "-e", "DO 0"], { timeoutMs: QUERY_MS }).then(
+    () => [],
+    () => ["-p"],
+  );
+  return [...words, ...asks].map(shellWord).join(" ");
+}
+
+/** `live`: null if the server is, or will be, stopped. Until the agent can log in, the files stand for `running`. */
+async function reconfigure(
+  server: Server,
+  instance: Instance,
+  file: string,
+  own: Row,
+  live: { readonly running: Row | null; readonly client: string } | null,
+): Promise<Changes> {
+  const { dialect, config } = server;
+  const options = await server.options();
+  const running = live?.running ?? null;
+  const required: Row = { ...SETTINGS, ...dialect.settings };
+  const further = (values: Row): Row => ({
+    ...(!ANY_ADDRESS.includes(values["bind_address"] ?? "") && { bind_address: "*" }),
+    ...(blocksHosts(values) && { max_connect_errors: "4294967295" }),
+    ...own,
+  });
+  const only = (names: readonly string[]): Row =>
+    Object.fromEntries(names.map((name) => [name, required[name]]));
+  const { plugin } = dialect;
+  const lacksPlugin = plugin !== undefined && !options["plugin_load_add"]?.includes(plugin);
+  const missing: Row = {
+    ...only(await unmetOptions(server, required)),
+    // The options have `skip-name-resolve` as a negation.
+    ...further({
+      ...options,
+      skip_name_resolve: running?.["skip_name_resolve"] ?? (options["name_resolve"] && "ON"),
+    }),
+    ...(lacksPlugin && { plugin_load_add: plugin }),
+  };
+  const pending: Row =
+    running === null
+      ? missing
+      : {
+          ...only(Object.keys(required).filter((name) => running[name] !== required[name])),
+          ...further(running),
+          ...(lacksPlugin && { plugin_load_add: plugin }),
+        };
+  const logName = running?.["log_bin_basename"] || "binlog";
+  const text = Object.entries(missing).map(
+    ([name, value]) => `${name} = ${name === "log_bin" ? logName : value}`,
+  );
+  if (!options["socket"]?.startsWith("/")) text.push(`socket = ${await socketOf(server, instance)}`);
+  const include = `!include ${config.readOnlyFile}`;
+  if (!(await readFile(file, "utf8").catch(() => "")).split("\n").includes(include)) text.push(include);
+  const lines = text.length === 0 ? [] : ["umask 022", ...appendTo(file, ["[mysqld]", ...text])];
+  if (live === null) return { lines };
+  if (Object.keys(pending).some((name) => !DYNAMIC.includes(name)))
+    return { lines: [...lines, restartLine(instance, lines)], harm: restartHarm(instance) };
+  const statements = Object.entries(pending).map(([name, value]) => `SET GLOBAL ${name} = ${value};`);
+  return { lines: [...lines, ...withInput(live.client, statements)] };
+}
+
+/** At a reboot, the unit would fill the empty directory with half a database, or with a new one. */
+async function stayDownLines({ unit, data }: Instance): Promise<string[]> {
+  const file = `/etc/systemd/system/${unit}.service.d/zz-pointsman-empty.conf`;
+  if (unit === null || (await exists(file))) return [];
+  const text = ["[Unit]", `ConditionPathExists=${join(data, "mysql").replaceAll("%", "%%")}`];
+  return [`mkdir -p ${shellWord(dirname(file))}`, ...appendTo(file, text), "systemctl daemon-reload"];
+}
+
+async function describeData(server: Server): Promise<string> {
+  const names = (await list(server.path())).filter((name) => !OWN_SCHEMAS.test(name));
+  const areFolders = await Promise.all(
+    names.map((name) => exists(`${server.path(name)}/.`).catch(() => false)),
+  );
+  const schemas = names.filter((_, at) => areFolders[at]);
+  return schemas.length > 0 || (await list(server.path("test"))).length > 1
+    ? `another database, WITH DATA (${schemas.slice(0, 3).join(", ") || "test"})`
+    : "a database without tables, as the package makes it";
+}

@@ -1,0 +1,249 @@
+/** PostgreSQL in the guided setup. */
+import { readFile, readlink } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { abortAfter } from "../../../../io/deadline.js";
+import { shellWord } from "../../../../io/exec/shell-word.js";
+import { exists } from "../../../../io/files.js";
+import { list } from "../../directory.js";
+import { run } from "../../programs.js";
+import { sitesAddresses } from "../../setup/addresses.js";
+import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
+import {
+  type Instance,
+  type Needs,
+  notServing,
+  type Product,
+  SetupError,
+  type Start,
+  type Task,
+} from "../../setup/product.js";
+import { Installation, type PostgresqlConfig } from "../installation.js";
+import { LIMITS, SETTINGS, unmetGrants, unmetSettings } from "../requirements.js";
+import { Server, SIGNAL } from "../server.js";
+import { SETTINGS_FILE, type Settings } from "../settings.js";
+import { hbaLines } from "./hba.js";
+import { storePassword, verifierOf } from "./login.js";
+
+const DEBIAN = "/etc/postgresql";
+const USER = "pointsman";
+const QUERY_MS = 15_000;
+
+export const POSTGRESQL: Product = {
+  names: /^post(gres|master)/,
+  installed,
+  locate,
+  async needs(task) {
+    const { instance, place, hosts, serving } = task;
+    const server = new Server(configOf(instance, hosts), place);
+    if (await exists(server.path("patroni.dynamic.json")))
+      throw new SetupError(
+        "Patroni manages this server, and the agent must work with it: see docs/guides/patroni.md",
+      );
+    return (place.site === serving ? atPrimary(server, task) : atStandby(server, task)).finally(() =>
+      server.sql.end(),
+    );
+  },
+};
+
+function configOf({ data, unit, bin }: Instance, hosts: Task["hosts"]): PostgresqlConfig {
+  return { kind: "postgresql", data, unit, bin, hosts, user: USER, passFile: null, security: {} };
+}
+
+async function installed(): Promise<Start[]> {
+  const starts: Start[] = [];
+  for (const version of await list(DEBIAN))
+    for (const name of await list(join(DEBIAN, version)).catch(() => []))
+      starts.push({
+        unit: (await exists("/run/systemd/system")) ? `postgresql@${version}-${name}` : null,
+        pid: null,
+        argv: [`/usr/lib/postgresql/${version}/bin/postgres`, "-D", join(DEBIAN, version, name)],
+        env: {},
+      });
+  return starts;
+}
+
+async function locate({ unit, pid, argv: [program = "", ...words], env }: Start): Promise<Instance | null> {
+  if (!/^(postgres|postmaster|pg_ctl)$/.test(basename(program))) return null;
+  const running = pid === null ? undefined : await readlink(`/proc/${pid}/cwd`);
+  const given = words.includes("-D") ? words[words.indexOf("-D") + 1] : env["PGDATA"];
+  const directory = given?.startsWith("/") ? given : running;
+  if (directory === undefined) return null;
+  const named = words.map((word) => /config.file=(.*)/.exec(word)?.[1]).findLast(Boolean);
+  const config = named ?? join(directory, "postgresql.conf");
+  const text = await readFile(config, "utf8").catch(() => null);
+  const data = running ?? resolve(/^\s*data_directory\s*=?\s*'(.*?)'/m.exec(text ?? "")?.[1] ?? directory);
+  const bin = dirname(program);
+  const instance: Instance = {
+    kind: "postgresql",
+    name: "PostgreSQL",
+    data,
+    port: null,
+    unit,
+    pid,
+    bin,
+    config,
+  };
+  const files = new Installation(configOf(instance, {}));
+  const port = text === null ? null : Number(await configured(files, config, "port"));
+  // An empty directory does not say which version it is for. Elsewhere `bin` would be wrong after a major upgrade.
+  const usual = new Installation({ ...files.config, bin: null });
+  const isUsual = /^\/usr\/(lib\/postgresql\/|pgsql-)\d+\/bin$/.test(bin);
+  const isFound = isUsual && (await usual.program("postgres").catch(() => "")) === join(bin, "postgres");
+  return { ...instance, port, bin: isFound ? null : bin };
+}
+
+/** The value with which the server would start. It needs no database. */
+async function configured(files: Installation, config: string, name: string): Promise<string> {
+  const options = ["-D", dirname(config), `--config-file=${config}`];
+  // Only with -C first does it leave a running server's directory alone.
+  const command = [...(await files.owner()).prefix, await files.program("postgres"), "-C", name, ...options];
+  return run(`reading ${config}`, command, { timeoutMs: QUERY_MS });
+}
+
+async function atPrimary(server: Server, task: Task): Promise<Needs> {
+  const { sql } = server;
+  const settings = await settingsOf(server);
+  if (settings["in_hot_standby"] === "on") throw notServing(task);
+  const password = await task.password.make();
+  await storePassword(server, password);
+  const stored = await sql.run(
+    `SELECT coalesce(rolpassword, 'none') FROM pg_authid WHERE rolname = '${USER}'`,
+  );
+  const verifier = verifierOf(password, stored);
+  const statements = (await unmetGrants(USER, sql, verifier)).map((one) => `${one.sql};`);
+  if (stored !== "" && stored !== verifier) statements.push(`ALTER ROLE ${USER} PASSWORD '${verifier}';`);
+  const needs = await reconfigure(server, task, settings, {});
+  return { ...needs, lines: [...withInput(await psqlOf(server, settings), statements), ...needs.lines] };
+}
+
+async function atStandby(server: Server, task: Task): Promise<Needs> {
+  const { instance, serving } = task;
+  const source = server.address(serving);
+  const ask = (query: string): Promise<string> =>
+    server.remote(source, (session) => session.run(query, abortAfter(QUERY_MS)));
+  await task.password.fetch(async (password) => {
+    await storePassword(server, password);
+    return ask("SELECT").then(
+      () => true,
+      (error: Error) => (/password authentication/.test(error.message) ? false : Promise.reject(error)),
+    );
+  });
+  const theirs: Settings = JSON.parse(await ask(SETTINGS));
+  if (theirs["in_hot_standby"] === "on") throw notServing(task);
+  const version = `${theirs["server_version_num"]}`.slice(0, 2);
+  const own = /\d+/.exec(await run("postgres", [await server.program("postgres"), "-V"]))?.[0];
+  if (own !== version)
+    throw new SetupError(
+      `site ${serving} runs PostgreSQL ${version}, but the one here is ${own}: install that version`,
+    );
+  const hasDatabase = (await server.contents()) === "database";
+  const isStandby =
+    hasDatabase &&
+    (await server.text(SIGNAL)) !== null &&
+    (await server.control()).system === (await ask("SELECT system_identifier FROM pg_control_system()"));
+  if (isStandby)
+    return reconfigure(server, task, instance.pid === null ? null : await settingsOf(server), theirs);
+  // A configuration inside the data directory comes with the copy.
+  const isCopied = instance.config?.startsWith(`${instance.data}/`);
+  const needs = isCopied ? { keys: {}, lines: [] } : await reconfigure(server, task, null, theirs);
+  if (!hasDatabase) return needs;
+  const { lines, harm } = await setAside(instance, await describeData(server));
+  return { keys: {}, lines: [...needs.lines, ...lines], harm };
+}
+
+async function settingsOf(server: Server): Promise<Settings> {
+  const { name } = await server.owner();
+  return server.sql.run(SETTINGS).then(JSON.parse, ({ message }: Error) => {
+    throw new SetupError(`${message}: begin pg_hba.conf with \`local postgres ${name} peer\`, and reload`);
+  });
+}
+
+async function psqlOf(server: Server, settings: Settings): Promise<string> {
+  const [socket = ""] = `${settings["unix_socket_directories"]}`.split(",");
+  const words = [
+    await server.program("psql"),
+    "-Xq",
+    "-v",
+    "ON_ERROR_STOP=1",
+    "-h",
+    socket.trim() || "localhost",
+  ];
+  const command = [...words, "-p", `${settings["port"]}`, "postgres"].map(shellWord).join(" ");
+  return `cd /; runuser -u ${shellWord((await server.owner()).name)} -- ${command}`;
+}
+
+/** `running`: null if the server is, or will be, stopped. `theirs`: the primary's settings, at a standby. */
+async function reconfigure(
+  server: Server,
+  task: Task,
+  running: Settings | null,
+  theirs: Settings,
+): Promise<Needs> {
+  const { instance, isSynchronous } = task;
+  const config = running?.["config_file"] ?? `${instance.config}`;
+  const unmetIn = (settings: Settings): { name: string; wanted: unknown; takes: string }[] => [
+    ...unmetSettings(server, settings, isSynchronous),
+    ...LIMITS.filter((name) => Number(settings[name]) < Number(theirs[name])).map((name) => ({
+      name,
+      wanted: theirs[name],
+      takes: "restart",
+    })),
+  ];
+  const next: Record<string, string> = { data_checksums: `${(running ?? theirs)["data_checksums"]}` };
+  // An empty value fails every requirement but two.
+  for (const name of new Set([
+    ...unmetIn({}).map((one) => one.name),
+    "wal_level",
+    "max_slot_wal_keep_size",
+    ...LIMITS,
+  ]))
+    next[name] = await configured(server, config, name);
+  const pending = running === null ? [] : unmetIn(running);
+  // The running server may have a setting from its command line.
+  const missing = unmetIn(next).filter(
+    ({ name }) => running === null || pending.some((one) => one.name === name),
+  );
+  const overrides = running === null ? "" : ((await server.text(SETTINGS_FILE)) ?? "");
+  const textFor = (isOverridden: boolean): string[] =>
+    missing
+      .filter(({ name }) => new RegExp(`^${name}\\b`, "m").test(overrides) === isOverridden)
+      .map(({ name, wanted }) => `${name} = ${wanted}`);
+  const access = await accessLines(
+    server,
+    running?.["hba_file"] ?? (await configured(server, config, "hba_file")),
+  );
+  const lines = [
+    ...appendTo(config, textFor(false)),
+    ...appendTo(server.path(SETTINGS_FILE), textFor(true)),
+    ...access,
+  ];
+  if (running === null) return { keys: {}, lines };
+  if (pending.some(({ takes }) => takes === "restart"))
+    return { keys: {}, lines: [...lines, restartLine(instance, lines)], harm: restartHarm(instance) };
+  const reload = pending.length + access.length === 0 ? [] : ["SELECT FROM pg_reload_conf(), pg_sleep(1);"];
+  return { keys: {}, lines: [...lines, ...withInput(await psqlOf(server, running), reload)] };
+}
+
+/** This host's own address is for the site that copies its configuration. The one that moves is for the test write. */
+async function accessLines(server: Server, file: string): Promise<string[]> {
+  return hbaLines(file, await readFile(file, "utf8"), [
+    ...(await sitesAddresses(server.config.hosts)).map((address) => ({
+      user: USER,
+      address,
+      databases: ["postgres", "replication"],
+    })),
+    ...server.place.addresses.map((one) => ({
+      user: USER,
+      address: one.replace(/\/.*/, ""),
+      databases: ["postgres"],
+    })),
+  ]);
+}
+
+/** Objects that users create have numbers from 16384. */
+async function describeData(server: Server): Promise<string> {
+  const script =
+    "find base pg_tblspc -maxdepth 2 -regex '.*/[0-9]+' -printf '%f\\n' | awk '$1 >= 16384' | wc -l";
+  const isUsed = Number(await server.shell("listing its files", script)) > 0;
+  return isUsed ? "another database, WITH DATA" : "a database without tables, as the package makes it";
+}

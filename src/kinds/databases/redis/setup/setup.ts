@@ -1,0 +1,253 @@
+/**
+ * Redis and Valkey in the guided setup. The agent logs in as the default user, whose password a standby needs for the
+ * clients anyway. Only where that user is closed does it get one of its own.
+ */
+import { createHash } from "node:crypto";
+import { readFile, readlink } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { shellWord } from "../../../../io/exec/shell-word.js";
+import { list } from "../../directory.js";
+import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
+import {
+  type Instance,
+  type Needs,
+  notServing,
+  type Product,
+  SetupError,
+  type Start,
+  type Task,
+} from "../../setup/product.js";
+import { unmetSettings } from "../check.js";
+import { readSeal, STANDBY } from "../seal.js";
+import { NAMES, type RedisConfig, Server } from "../server.js";
+import type { Fields, Info } from "../session.js";
+import { readSettings } from "./config-file.js";
+
+const KINDS = ["redis", "valkey"] as const;
+const OWN_USER = "pointsman";
+
+type Login = Pick<RedisConfig, "user" | "secretFile">;
+
+/** A running server. */
+interface Seen {
+  readonly info: Info;
+  readonly settings: Fields;
+}
+
+export const REDIS_FAMILY: Product = {
+  names: /^(redis|valkey)(?!-sentinel)/,
+  installed,
+  locate,
+  needs: (task) => (task.place.site === task.serving ? atPrimary(task) : atStandby(task)),
+};
+
+async function installed(): Promise<Start[]> {
+  const starts: Start[] = [];
+  for (const kind of KINDS)
+    for (const name of await list(`/etc/${kind}`)) {
+      // Debian's template has an instance for each further file.
+      const instance = new RegExp(`^${kind}-(.+)\\.conf$`).exec(name)?.[1];
+      const argv = [`/usr/bin/${kind}-server`, join("/etc", kind, name)];
+      if (instance !== undefined)
+        starts.push({ unit: `${kind}-server@${instance}`, pid: null, argv, env: {} });
+    }
+  return starts;
+}
+
+async function locate({ unit, pid, argv: [program = "", given] }: Start): Promise<Instance | null> {
+  // Debian's server is a link to redis-check-rdb.
+  const kind = KINDS.find((one) => new RegExp(`^${one}-(server|check-)`).test(basename(program)));
+  if (kind === undefined) return null;
+  const config = given?.startsWith("/") ? given : `/etc/${kind}/${kind}.conf`;
+  const { dir = "", port } = await readSettings(config).catch((): Fields => ({}));
+  const data = pid === null ? resolve("/", dir) : await readlink(`/proc/${pid}/cwd`);
+  if (port === undefined || (config !== given && resolve("/", dir) !== data))
+    throw new SetupError(
+      `the agent must know the file of ${NAMES[kind]}: start it from a unit that names that file`,
+    );
+  const bin = dirname(program) === "/usr/bin" ? null : dirname(program);
+  return { kind, name: NAMES[kind], data, port: Number(port), unit, pid, bin, config };
+}
+
+function serverOf({ instance: { kind, data, unit, bin, config }, hosts, place }: Task, login: Login): Server {
+  const product = KINDS.find((one) => one === kind) ?? KINDS[0];
+  return new Server({ kind: product, data, unit, bin, config: `${config}`, hosts, ...login }, place);
+}
+
+/** Null: it refuses the login. `via`: another address of that site's server. */
+async function look(server: Server, site = server.place.site, via?: string): Promise<Seen | null> {
+  const session = await server
+    .connect(undefined, { ...server.address(site), ...(via && { via }) })
+    .catch((error: Error) => (error.message.includes("WRONGPASS") ? null : Promise.reject(error)));
+  if (session === null) return null;
+  try {
+    const names = ["append*", "log*", "replica-read-only", "bind", "protected-mode", "save"];
+    return { info: await session.info(), settings: await session.settings(...names) };
+  } finally {
+    session.end();
+  }
+}
+
+function keysOf({ config: { kind, config, user, secretFile } }: Server): object {
+  return {
+    ...(config !== `/etc/${kind}/${kind}.conf` && { config }),
+    ...(user !== "default" && { user }),
+    ...(secretFile !== null && { secretFile }),
+  };
+}
+
+function userRules(password: string): string {
+  return `${OWN_USER} on #${createHash("sha256").update(password).digest("hex")} +@all`;
+}
+
+async function atPrimary(task: Task): Promise<Needs> {
+  const { instance, password } = task;
+  const { requirepass, aclfile } = await readSettings(`${instance.config}`);
+  let server = serverOf(task, { user: "default", secretFile: null });
+  let seen = await look(server);
+  if (seen === null) await password.make(requirepass || undefined);
+  for (const user of ["default", OWN_USER]) {
+    if (seen !== null) break;
+    server = serverOf(task, { user, secretFile: password.file });
+    seen = await look(server);
+  }
+  if (seen === null) {
+    const rules = userRules(await server.password());
+    throw new SetupError(
+      `${instance.name} has no user for the agent. As an administrator, run \`ACL SETUSER ${rules}\`, and add \`user ${rules}\` to ${aclfile || instance.config}`,
+    );
+  }
+  if (!seen.info.isPrimary) throw notServing(task);
+  return reconfigure(server, instance, seen, await replicaLines(server));
+}
+
+async function atStandby(task: Task): Promise<Needs> {
+  const { instance, password, serving } = task;
+  let server = serverOf(task, { user: "default", secretFile: null });
+  if ((await look(server, serving)) === null)
+    await password.fetch(async () => {
+      for (const user of ["default", OWN_USER]) {
+        server = serverOf(task, { user, secretFile: password.file });
+        if ((await look(server, serving)) !== null) return true;
+      }
+      return false;
+    });
+  if (!(await look(server, serving))?.info.isPrimary) throw notServing(task);
+  const { config } = server.config;
+  const login = await loginLines(server);
+  const seen = instance.pid === null ? null : await look(server).catch(() => null);
+  if (seen?.info.isPrimary === false) return reconfigure(server, instance, seen, login);
+  const next = await readSettings(config);
+  if (seen === null && instance.pid !== null && /^(?!127\.0\.0\.1 0$)\S+ \d+$/.test(next["replicaof"] ?? ""))
+    throw new SetupError(
+      `this replica does not accept the agent's login. Run this as root, and restart it:`,
+      ...login,
+    );
+  const { lines } = await reconfigure(server, instance, null, login);
+  // After a reboot, it would otherwise be a second primary.
+  const seal = (await readSeal(config)).isSealed
+    ? []
+    : [
+        "umask 022",
+        ...withInput(`cat > ${shellWord(`${config}.pointsman`)}`, STANDBY.split("\n")),
+        ...appendTo(config, [`include "${config}.pointsman"`]),
+      ];
+  if (instance.pid === null && !(await server.hasFiles()))
+    return { keys: keysOf(server), lines: [...lines, ...seal] };
+  const aside = await setAside(instance, await describeData(server, instance, next), [
+    "*.conf",
+    "*.pointsman",
+    "*.acl",
+  ]);
+  return { keys: keysOf(server), lines: [...lines, ...seal, ...aside.lines], harm: aside.harm };
+}
+
+/** Gives a standby the primary's login. Without a password, it must be as open as the primary. */
+async function loginLines(server: Server): Promise<string[]> {
+  const { config, user, secretFile } = server.config;
+  const next = await readSettings(config);
+  if (secretFile === null)
+    return appendTo(config, [
+      ...(next["requirepass"] ? ['requirepass ""'] : []),
+      ...(next["protected-mode"] === "no" ? [] : ["protected-mode no"]),
+    ]);
+  const password = await server.password();
+  const users = next["aclfile"] || config;
+  const lacksUser = user === OWN_USER && !/^user pointsman /m.test(await readFile(users, "utf8"));
+  const isSet = user === OWN_USER ? next["requirepass"] || next["aclfile"] : next["requirepass"] === password;
+  return [
+    ...(isSet ? [] : [appendSecret(config, "requirepass", secretFile)]),
+    ...appendTo(users, lacksUser ? [`user ${userRules(password)}`] : []),
+    ...(await replicaLines(server)),
+  ];
+}
+
+/** The agent sets a replica's login only in memory. After a `leave`, the server needs one in its file. */
+async function replicaLines({ config: { config, user, secretFile } }: Server): Promise<string[]> {
+  const { masterauth, primaryauth } = await readSettings(config);
+  if (secretFile === null || masterauth || primaryauth) return [];
+  return [...appendTo(config, [`masteruser ${user}`]), appendSecret(config, "masterauth", secretFile)];
+}
+
+/** The line does not show the secret. */
+function appendSecret(config: string, setting: string, secretFile: string): string {
+  const quoted = `"$(sed 's/[\\"]/\\\\&/g' ${shellWord(secretFile)})"`;
+  return `printf '\\n${setting} "%s"\\n' ${quoted} >> ${shellWord(config)}`;
+}
+
+/** `seen`: null if the server is, or will be, stopped. `first`: further lines for its file. */
+async function reconfigure(
+  server: Server,
+  instance: Instance,
+  seen: Seen | null,
+  first: readonly string[],
+): Promise<Needs> {
+  const { config, kind, user, secretFile } = server.config;
+  const unmetIn = (settings: Fields): (readonly [string, string])[] => [
+    ...unmetSettings(settings),
+    // It cannot bind a virtual address that arrives after its start.
+    ...(/^$|(^| )-?(\*|0\.0\.0\.0)( |$)/.test(settings["bind"] ?? "") ? [] : [["bind", "* -::*"] as const]),
+  ];
+  const next = await readSettings(config);
+  const text = unmetIn(next).map((words) => words.join(" "));
+  const hasLog = Boolean(next["logfile"] || seen?.settings["logfile"]);
+  if (!hasLog) text.push(`logfile ${kind}.log`);
+  const stored = [...first, ...appendTo(config, text)];
+  if (seen === null) return { keys: keysOf(server), lines: stored };
+  const { host, port } = server.address();
+  const words = [await server.program(`${kind}-cli`), "-e", "-h", host, "-p", `${port}`];
+  const client = [...words, ...(user === "default" ? [] : ["--user", user])].map(shellWord).join(" ");
+  const live = unmetIn(seen.settings).map(
+    ([name, value]) => `${client} CONFIG SET ${name} ${shellWord(value)}`,
+  );
+  // A server that restarted with `appendonly yes` before that file is complete would be empty.
+  if (next["appendonly"] !== "yes")
+    live.push(
+      `while ${client} INFO persistence | grep -qE 'aof_rewrite_(in_progress|scheduled):1'; do sleep 1; done`,
+      `${client} INFO persistence | grep aof_last_bgrewrite_status:ok`,
+    );
+  const auth =
+    secretFile === null || live.length === 0
+      ? []
+      : [`export REDISCLI_AUTH="$(cat ${shellWord(secretFile)})"`];
+  const lines = [...auth, ...live, ...stored];
+  if (seen.settings["logfile"]) return { keys: keysOf(server), lines };
+  return {
+    keys: keysOf(server),
+    lines: [...lines, restartLine(instance, lines)],
+    harm: restartHarm(instance),
+  };
+}
+
+async function describeData(server: Server, { pid, name }: Instance, next: Fields): Promise<string> {
+  const open = new Server({ ...server.config, user: "default", secretFile: null }, server.place);
+  const seen = pid === null ? null : await look(open, server.place.site, "127.0.0.1").catch(() => null);
+  if (seen !== null && !Object.keys(seen.info.fields).some((field) => /^db\d/.test(field)))
+    return "a database without keys, as the package makes it";
+  const { save, appendonly } = seen?.settings ?? next;
+  if (pid !== null && save === "" && appendonly !== "yes")
+    throw new SetupError(
+      `the standby must begin empty, but ${name} here may have data that is only in memory: run SAVE, and stop it`,
+    );
+  return "another database, which may HAVE DATA";
+}

@@ -1,0 +1,50 @@
+/** Shell commands that the guided setup prints for root. Each can be repeated. */
+import { stat } from "node:fs/promises";
+import { shellWord } from "../../../io/exec/shell-word.js";
+import { exists } from "../../../io/files.js";
+import type { Instance } from "./product.js";
+import { SetupError } from "./product.js";
+
+/** Gives `text` to the command as its input, which the shell leaves as it is. */
+export function withInput(command: string, text: readonly string[]): string[] {
+  return text.length === 0 ? [] : [`${command} <<'END'`, ...text, "END"];
+}
+
+/** The blank line is for a file whose last line has no end. */
+export function appendTo(file: string, text: readonly string[]): string[] {
+  return text.length === 0 ? [] : withInput(`cat >> ${shellWord(file)}`, ["", ...text]);
+}
+
+export function restartLine({ unit, name }: Instance, after: readonly string[]): string {
+  if (unit !== null) return `systemctl restart ${shellWord(unit)}`;
+  throw new SetupError(`${name} has no unit of its own. Run this as root, and restart it:`, ...after);
+}
+
+export function restartHarm({ name }: Instance): string {
+  return `They RESTART ${name}, which disconnects its clients.`;
+}
+
+/**
+ * Stops the server, and moves its files into a new directory beside `data`, which may be a mount point.
+ * `spared`: patterns of the files that stay. `what`: the database, for people.
+ */
+export async function setAside(
+  { unit, pid, name, data }: Instance,
+  what: string,
+  spared: readonly string[] = [],
+): Promise<{ readonly lines: string[]; readonly harm: string }> {
+  let aside = `${data}.before-pointsman`;
+  for (let number = 2; await exists(aside); number++) aside = `${data}.before-pointsman-${number}`;
+  const [from, to] = [data, aside].map(shellWord);
+  const { uid, gid } = await stat(data);
+  const except = ["lost+found", ...spared].map((pattern) => `! -name ${shellWord(pattern)}`).join(" ");
+  const kill = pid === null ? [] : [`kill ${pid}; while [ -e /proc/${pid}/cwd ]; do sleep 1; done`];
+  return {
+    lines: [
+      ...(unit === null ? kill : [`systemctl stop ${shellWord(unit)}`]),
+      `mkdir -m 700 ${to}; chown ${uid}:${gid} ${to}`,
+      `find ${from}/ -mindepth 1 -maxdepth 1 ${except} -exec mv -t ${to} {} +`,
+    ],
+    harm: `The standby must begin empty, but this host has ${what}. They STOP ${name} here, and MOVE that to ${aside}. Nothing is deleted.`,
+  };
+}

@@ -1,0 +1,83 @@
+/** What the guided setup needs of each family of databases. Only the lines that it returns change a server. */
+import type { DatabasePlace } from "../contract.js";
+
+/** The operator has to fix something on this host first. */
+export class SetupError extends Error {
+  override readonly name = "SetupError";
+  readonly lines: readonly string[];
+
+  constructor(...lines: readonly string[]) {
+    super(lines.join("\n"));
+    this.lines = lines;
+  }
+}
+
+/** The password of the agents' account. */
+export interface AccountPassword {
+  readonly file: string;
+  /** At the serving site. `existing`: a password that the server has already. */
+  make(existing?: string): Promise<string>;
+  /** At a standby. `isAccepted` tries the stored password at the serving site; a wrong one is not kept. */
+  fetch(isAccepted: (password: string) => Promise<boolean>): Promise<string>;
+}
+
+/** How a server was started, or would be. */
+export interface Start {
+  readonly unit: string | null;
+  /** Null: it is not running. */
+  readonly pid: number | null;
+  /** The program's path, and its arguments. */
+  readonly argv: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** A server on this host. */
+export interface Instance extends Pick<Start, "unit" | "pid"> {
+  readonly kind: "postgresql" | "mysql" | "mariadb" | "redis" | "valkey";
+  readonly name: string;
+  readonly data: string;
+  /** Null: it has no configuration yet. */
+  readonly port: number | null;
+  /** Null: the agent finds its programs without being told. */
+  readonly bin: string | null;
+  /** Null: it reads the usual files. */
+  readonly config: string | null;
+}
+
+export interface Task {
+  readonly instance: Instance;
+  readonly place: DatabasePlace;
+  /** By site: `host:port`. */
+  readonly hosts: Readonly<Record<string, string>>;
+  /** The site that has the data. */
+  readonly serving: DatabasePlace["site"];
+  readonly isSynchronous: boolean;
+  readonly password: AccountPassword;
+}
+
+export interface Needs {
+  /** For the agent's file, besides `data`, `unit`, `bin` and `hosts`. */
+  readonly keys: object;
+  /** Shell commands for root, which add what is missing. */
+  readonly lines: readonly string[];
+  /** What those do to a running server, or to its data, as a sentence. */
+  readonly harm?: string | undefined;
+}
+
+export interface Product {
+  /** Matches the names of its processes and units. */
+  readonly names: RegExp;
+  /** Servers that may have no unit, or one that systemd does not list while it is stopped. */
+  installed(): Promise<readonly Start[]>;
+  /** Null: that starts no such server. */
+  locate(start: Start): Promise<Instance | null>;
+  /** Throws `SetupError` or `DatabaseError` for what no lines can repair. */
+  needs(task: Task): Promise<Needs>;
+}
+
+/** A mistake about which site serves must not end with the real primary moved aside. */
+export function notServing({ instance, serving, place }: Task): SetupError {
+  return new SetupError(
+    `site ${serving} is meant to serve, but its ${instance.name} is a standby or read-only. If another site serves, run \`pointsman leave ${place.group}\`, and add it again with that site first`,
+  );
+}
