@@ -60,7 +60,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "history is unknown",
     agent(
       "database/promotion-check",
-      'this.needsStop = role === "primary" && this.#wasDown && !this.#hasPassed',
+      'this.isWronglyWritable = role === "primary" && this.#wasDown && !this.#hasPassed',
       "this.#hasPassed = true",
     ),
   ),

@@ -68,6 +68,6 @@ export const DATA_WAITS: readonly Mutant[] = [
     "a database is changed before it is managed",
     "S12 FirstIsWhereDataIs",
     "only a managed database",
-    agent("database/database", "this.#untilMonoMs === UNMANAGED || this.#reply", "this.#reply"),
+    agent("database/database", 'this.#state.kind === "unmanaged" || this.#reply', "this.#reply"),
   ),
 ];

@@ -60,7 +60,7 @@ export const DATA: readonly Mutant[] = [
     "C3: the agent releases before its database has stopped",
     ONE,
     "a slow stop",
-    agent("database/database", "return !this.#needsStop;", "return true;"),
+    agent("database/database", "return !needsStop(this.#state);", "return true;"),
   ),
   bug(
     "Z7",
@@ -180,8 +180,8 @@ export const DATA: readonly Mutant[] = [
     "right to be elected",
     agent(
       "database/database",
-      "return !this.#needsStop;",
-      'return !this.#needsStop || this.#facts.role === "standby";',
+      "return !needsStop(this.#state);",
+      'return !needsStop(this.#state) || this.#facts.role === "standby";',
     ),
     agent(
       "database/database",

@@ -1,12 +1,9 @@
 /**
  * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C12).
  *
- * Invariants:
- * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;
- * - it is promoted only if it has what it should have (promotion-check.ts);
- * - it counts as fenced only when a `stop` job has succeeded, and no deadline has been set since;
- * - it is rebuilt only from the source, while the source holds the ticket and gives readings;
- * - nothing is done to it before the group has `data` and a primary.
+ * Replies, readings and the ends of jobs only update what is known. After each, `update` moves the state (state.ts) and
+ * starts at most one job, for which invariants.ts must hold. A database becomes writable only by the `promote` job of
+ * `#towardsPromotion`, and its data is replaced only by the `rejoin` job of `#wantedAsStandby`.
  */
 import type { Epoch, SiteId } from "../../base/ids.js";
 import type { AgentGroupReport, OrderOutcome } from "../../model/agents/agent.js";
@@ -30,9 +27,19 @@ import type { SavedReply } from "../handover-state.js";
 import { choresOf, mayStopServer } from "./chores.js";
 import { Confirmations } from "./confirmations.js";
 import { Followers } from "./followers.js";
+import { assertMayStart } from "./invariants.js";
 import type { DataJob } from "./job.js";
 import { checkedOutcome, DataJobs } from "./jobs.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
+import {
+  type DatabaseEvent,
+  type DatabaseState,
+  initialState,
+  needsStop,
+  newDeadline,
+  nextState,
+  timeLeftMs,
+} from "./state.js";
 import { SyncedSites } from "./synced-sites.js";
 import { TIMEOUT_MS, Upstream } from "./upstream.js";
 import { DataWrites, waitForStandby } from "./writes.js";
@@ -42,10 +49,11 @@ export interface DataLeaseState {
   /** When the running lease of the held epoch ends; null: there is none. */
   readonly leaseEndMonoMs: number | null;
   readonly leaseMs: number;
-  /** As in `GroupMemory`. */
+  /** The epoch under which this host has, or last had, the ticket (`GroupMemory`). */
   readonly own: Epoch;
+  /** The epoch under which the gate is open; null: it is shut. */
   readonly serving: Epoch | null;
-  /** The step of a plan in which it is the database's turn. */
+  /** The step of a plan that is waiting for the database. */
   readonly order: { readonly key: StepKey; readonly to: SiteId } | undefined;
 }
 
@@ -55,8 +63,6 @@ interface Identity {
   readonly incarnation: number;
 }
 
-const PAST = Number.NEGATIVE_INFINITY;
-const UNMANAGED = Number.POSITIVE_INFINITY;
 const UNREAD: DataFacts = { role: "unknown", timeline: "", position: 0, problem: "it has not been read yet" };
 /** Maximum time for a clean stop when the ticket is revoked. Unit: ms. */
 const GRACE_MS = 1000;
@@ -82,27 +88,25 @@ export class Database {
   readonly #confirmations = new Confirmations();
   readonly #last = new LastReading();
   readonly #writes = new DataWrites();
+  #state: DatabaseState;
   #reply: SavedReply | null = null;
   #facts = UNREAD;
   #readings = 0;
   /** When the last reading arrived. */
   #readAtMonoMs: number | null = null;
-  /** Null unless it is a primary. */
+  /** Null unless the database is a primary. */
   #followers: Followers | null = null;
-  #untilMonoMs: number;
-  /** It may be writable, or about to be. */
-  #needsStop: boolean;
-  /** A `promote` job has succeeded, and it has not been seen read-only since, or has remained a spare. */
+  /** A `promote` job has succeeded, and the database has been a primary, or a spare, ever since. */
   #isPromoted = false;
-  /** Its last answer as a stopped or read-only server; null once it is promoted, or has been silent for long. */
+  /** When the server was last read as stopped or read-only; null once it is promoted, or has long been silent. */
   #restartingAtMonoMs: number | null = null;
-  /** A `stop` job has succeeded, and it has been neither promoted nor seen writable since. */
+  /** A `stop` job has succeeded, and the database has been neither promoted nor seen writable since. */
   #staysReadOnly = false;
   /** Another server leads this site. */
   #isSpare = false;
-  /** The last epoch during which it was a spare. */
+  /** The last epoch during which this server was a spare. */
   #spareIn: Epoch | null = null;
-  /** Since when it has not been running; `isByOthers`: no job stopped it. */
+  /** When the server was first found not running; null: it runs. `isByOthers`: no job stopped it. */
   #stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
   /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
   #step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
@@ -111,11 +115,10 @@ export class Database {
   constructor(self: Identity, untilMonoMs: number, context: AgentContext) {
     this.#self = self;
     this.#context = context;
-    this.#untilMonoMs = untilMonoMs;
-    this.#needsStop = untilMonoMs !== UNMANAGED;
+    this.#state = initialState(untilMonoMs);
     this.#jobs = new DataJobs(self.group, context);
     this.#synced = new SyncedSites(self.site, self.incarnation);
-    this.#check = new PromotionCheck(self.group, self.site, untilMonoMs === UNMANAGED);
+    this.#check = new PromotionCheck(self.group, self.site, this.#state.kind === "unmanaged");
     this.#upstream = new Upstream(self.site);
   }
 
@@ -127,8 +130,10 @@ export class Database {
     return { facts, data, reading: this.reading(this.#readAtMonoMs ?? 0), isSuccessor };
   }
 
-  /** A spare's `promote` only allows an election. */
-  get #isComplete(): boolean {
+  /**
+   * Whether the database has all the data that it should. A spare needs none: its `promote` only allows an election.
+   */
+  get #passesCheck(): boolean {
     return this.#isSpare || this.#check.passes(this.#known);
   }
 
@@ -146,29 +151,34 @@ export class Database {
     return mayBeWritable(this.#facts) && this.#restartingAtMonoMs === null;
   }
 
+  get state(): DatabaseState {
+    return this.#state;
+  }
+
+  /** Nothing here depends on a lease: the database is fenced, or has never been the agent's. */
   get isFenced(): boolean {
-    return !this.#needsStop;
+    return !needsStop(this.#state);
   }
 
   get isBusy(): boolean {
     return this.#jobs.running !== undefined;
   }
 
-  /** Clients would find it read-only. One that the agent merely cannot read is not kept from them. */
+  /** Whether clients would find the database read-only. A server that the agent merely cannot read does not count. */
   get blocksClients(): boolean {
     const facts = this.#facts;
     if (this.#data?.source === undefined) return false;
-    if (facts.role === "primary" && !this.#isComplete) return true;
+    if (facts.role === "primary" && !this.#passesCheck) return true;
     const isWritable = this.#isSpare ? this.#isPromoted : this.#mayBeWriting && facts.holdsCommits !== true;
     return !isWritable || !this.#isSource || this.#jobs.running?.kind === "stop";
   }
 
-  /** Its part of a promotion is done. */
+  /** Whether the database's part of a promotion is done. */
   get isReady(): boolean {
     return this.#data === undefined || (this.#isPromoted && this.#isSource && !this.blocksClients);
   }
 
-  /** It should be writable, and cannot be made so. */
+  /** Why a database that should be writable cannot be made so. */
   get trouble(): string | null {
     if (this.#reply?.held == null || !this.#reply.serve) return null;
     if (!this.blocksClients) return this.#writes.trouble;
@@ -281,7 +291,7 @@ export class Database {
   onRead(facts: DataFacts, monoMs: number): void {
     const { role, member, following, timeline, position } = facts;
     const before = this.#facts;
-    // It may have waited for a paused process, while the database went on writing.
+    // The reading may have waited for a paused agent, while the database went on writing.
     const ageMs = Math.max(0, monoMs - (this.#readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
     this.#readAtMonoMs = monoMs;
     this.#facts = facts;
@@ -316,11 +326,11 @@ export class Database {
     }
     if (this.#check.hasShrunk(facts)) this.#endPrimary();
     this.#upstream.onPrimary();
-    if (this.#untilMonoMs !== UNMANAGED) this.#needsStop = true;
+    this.#apply({ kind: "read_as_primary" });
     this.#followers ??= new Followers(monoMs);
     this.#followers.onRead(facts, monoMs);
     const source = this.#data?.source;
-    // The reading of an older copy would replace the very one that shows it to be older.
+    // An older copy must not publish a reading: that would replace the one which proves that it is older.
     if (source?.site !== this.#self.site || !this.#check.onPrimary(this.#known)) return;
     const history = facts.history && { branches: newestOf(facts.history) };
     const stamp = { epoch: source.epoch, incarnation: this.#self.incarnation, seq: ++this.#readings };
@@ -330,13 +340,13 @@ export class Database {
     );
   }
 
-  /** Why it takes no writes although it should. */
+  /** Why the database takes no writes although it should. */
   #writeFailure(facts: DataFacts): WriteFailure | undefined {
     const shouldWrite = this.#isSource && this.#reply?.held != null && facts.member !== "spare";
     const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
     if (shouldWrite) return failure ?? (facts.isRecovering ? RECOVERING : undefined);
-    const isObserved = this.#untilMonoMs === UNMANAGED && this.#data?.source === undefined;
-    // Its site must not give way, whatever the cause.
+    const isObserved = this.#state.kind === "unmanaged" && this.#data?.source === undefined;
+    // An observed primary is never moved, so no failure counts as a storage error.
     return isObserved && facts.role === "primary" ? failure && { ...failure, isStorage: false } : undefined;
   }
 
@@ -345,7 +355,8 @@ export class Database {
       this.#restartingAtMonoMs = null;
       this.#staysReadOnly = false;
     } else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
-    else if (monoMs - (this.#restartingAtMonoMs ?? PAST) >= TIMEOUT_MS) this.#restartingAtMonoMs = null;
+    else if (this.#restartingAtMonoMs !== null && monoMs - this.#restartingAtMonoMs >= TIMEOUT_MS)
+      this.#restartingAtMonoMs = null;
   }
 
   #endPrimary(): void {
@@ -367,7 +378,7 @@ export class Database {
     const { isCancelled } = this.#jobs;
     this.#jobs.end(job, outcome, monoMs);
     if (this.#step?.key.step === job.kind) this.#step.outcome ??= outcome;
-    // This job was the check before the attempt's promotion.
+    // Otherwise the job was the check before the attempt's promotion, which may start once that has passed.
     else if (this.#step?.outcome === null)
       this.#step = outcome.kind === "done" ? null : { ...this.#step, outcome };
     const epoch = this.#reply?.held ?? null;
@@ -378,14 +389,14 @@ export class Database {
     if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted(job.abandons !== undefined);
     if (job.kind === "sync") this.#synced.onSyncDone(facts);
     if (job.kind === "stop") {
-      this.#needsStop = false;
+      this.#apply({ kind: "stop_done" });
       this.#staysReadOnly = true;
     }
     if (job.kind === "rejoin") {
       this.#upstream.onFollowing(job.from, monoMs);
       this.#check.resumedWithout = undefined;
     }
-    if (job.kind === "release") this.#setDeadline(UNMANAGED);
+    if (job.kind === "release") this.#apply({ kind: "released" });
   }
 
   /** Does what is due after every input. */
@@ -393,8 +404,8 @@ export class Database {
     const jobs = this.#jobs;
     if (this.#isSpare) this.#spareIn = leaseState.own;
     if (jobs.running?.kind === "stop") return;
-    if (this.#check.needsStop || this.#isStopDue(monoMs, leaseState)) return this.#stop(monoMs);
-    if (jobs.failureOf("inspect") !== undefined && this.#isComplete) {
+    if (this.#check.isWronglyWritable || this.#isStopDue(monoMs, leaseState)) return this.#stop(monoMs);
+    if (jobs.failureOf("inspect") !== undefined && this.#passesCheck) {
       this.#check.behind = undefined;
       jobs.forget("inspect");
     }
@@ -403,43 +414,67 @@ export class Database {
       if (this.#isObsolete(jobs.running, monoMs, leaseState)) jobs.cancel();
       return;
     }
-    if (this.#facts === UNREAD || this.#obey(leaseState)) return;
+    if (this.#facts === UNREAD || this.#obey(monoMs, leaseState)) return;
     const job = this.#due(monoMs, leaseState) ?? this.#chore(monoMs, leaseState);
     if (job?.kind === "inspect") this.#check.onBegun(this.#known);
     if (job?.kind === "sync") this.#synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
     if (job?.kind === "release") this.#endPrimary();
-    if (job !== undefined) jobs.start(job);
+    if (job !== undefined) this.#start(job, monoMs);
+  }
+
+  /** The only place that changes the state. */
+  #apply(event: DatabaseEvent): void {
+    const before = this.#state;
+    this.#state = nextState(before, event);
+    const untilMonoMs = newDeadline(before, this.#state);
+    if (untilMonoMs === null) return;
+    this.#jobs.forget("stop");
+    this.#context.emit({ kind: "data_deadline", group: this.#self.group, untilMonoMs });
+  }
+
+  /** The only place that starts a job. */
+  #start(job: DataJob, monoMs: number): void {
+    assertMayStart(job, {
+      monoMs,
+      site: this.#self.site,
+      state: this.#state,
+      reply: this.#reply,
+      isBusy: this.isBusy,
+      passesCheck: this.#passesCheck,
+      isSourceRead: this.#upstream.isSourceRead(this.reading(monoMs), monoMs),
+    });
+    this.#jobs.start(job);
   }
 
   #isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataLeaseState): boolean {
     const reply = this.#reply;
     const data = this.#data;
-    const untilMonoMs = this.#untilMonoMs;
+    const state = this.#state;
     const isElsewhere = reply !== null && reply.primary !== this.#self.site;
-    // In a group that has only just got its `data`, the ticket may be where the data is not.
-    if (untilMonoMs === UNMANAGED)
-      return (
-        isElsewhere &&
-        data !== undefined &&
-        reply.primary !== null &&
-        (data.source !== undefined || !reply.serve)
-      );
-    if (untilMonoMs === PAST)
-      return this.#needsStop && leaseEndMonoMs === null && this.#jobs.mayTry("stop", monoMs);
-    // A deposed leader may not know of this host's epoch. In doubt the deadline decides.
-    return monoMs >= untilMonoMs || (isElsewhere && reply.over >= own);
+    switch (state.kind) {
+      case "unmanaged":
+        if (!isElsewhere || reply.primary === null || data === undefined) return false;
+        // In a group that has only just got its `data`, the ticket may be at a site that lacks the data.
+        return data.source !== undefined || !reply.serve;
+      case "leased":
+        // A deposed leader may not know of this host's epoch. In doubt the deadline decides.
+        return monoMs >= state.untilMonoMs || (isElsewhere && reply.over >= own);
+      case "stopping":
+        return leaseEndMonoMs === null && this.#jobs.mayTry("stop", monoMs);
+      case "fenced":
+        return false;
+    }
   }
 
   #stop(monoMs: number): void {
-    const graceMs = Math.max(0, Math.min(GRACE_MS, this.#untilMonoMs - monoMs));
-    this.#untilMonoMs = PAST;
-    this.#needsStop = true;
+    const graceMs = Math.min(GRACE_MS, timeLeftMs(this.#state, monoMs));
+    this.#apply({ kind: "stop_due" });
     if (this.#stopped !== null) this.#stopped.isByOthers = false;
     if (this.#step?.outcome === null) this.#step = null;
     this.#endPrimary();
     this.#jobs.forget("promote", "sync", "verify");
-    this.#jobs.start({ kind: "stop", graceMs });
+    this.#start({ kind: "stop", graceMs }, monoMs);
   }
 
   #followLease(monoMs: number, { leaseEndMonoMs, order }: DataLeaseState): void {
@@ -451,22 +486,14 @@ export class Database {
     const isOrdered = data !== undefined && order?.key.step === "promote";
     // The host must not stop a database in the middle of its rebuild.
     const mayPromote = (isOrdered || this.#mayResume) && this.#jobs.running?.kind !== "rejoin";
-    if (this.#needsStop || mayPromote) this.#setDeadline(leaseEndMonoMs);
+    this.#apply({ kind: "lease", untilMonoMs: leaseEndMonoMs, mayPromote });
     if (this.#isSource && !this.#isSpare && this.#mayBeWriting && !facts.isRecovering)
       this.#last.onUnread(monoMs);
     if (data === undefined || followers === null || !this.#isPromoted || facts.role !== "primary") return;
     if (this.#synced.update(held, data, facts, followers)) this.#context.isReportDue = true;
   }
 
-  #setDeadline(untilMonoMs: number): void {
-    if (untilMonoMs === this.#untilMonoMs) return;
-    this.#untilMonoMs = untilMonoMs;
-    this.#needsStop = untilMonoMs !== UNMANAGED;
-    this.#jobs.forget("stop");
-    this.#context.emit({ kind: "data_deadline", group: this.#self.group, untilMonoMs });
-  }
-
-  /** Given a lease, it should be writable without a plan's order. */
+  /** Whether a lease alone, without a plan's order, lets the database be promoted: it has the group's data already. */
   get #mayResume(): boolean {
     const data = this.#data;
     if (data === undefined || data.isLeaving || this.#reply?.serve !== true) return false;
@@ -482,8 +509,8 @@ export class Database {
     return job.kind === "sync" && this.#synced.isOutdated(job, this.#followers);
   }
 
-  /** Starts the job for an attempt that has had none yet. */
-  #obey({ order, leaseEndMonoMs }: DataLeaseState): boolean {
+  /** Starts the job for a plan's order, once per attempt. Returns whether it did. */
+  #obey(monoMs: number, { order, leaseEndMonoMs }: DataLeaseState): boolean {
     if (order === undefined || !this.#hasPartIn(order.key) || isSameAttempt(this.#step?.key, order.key))
       return false;
     const { key, to } = order;
@@ -499,16 +526,16 @@ export class Database {
     if (job === null) return false;
     this.#step = { key, outcome: null };
     if (job.kind !== key.step) this.#check.onBegun(this.#known);
-    this.#jobs.start(job.kind === "promote" ? { ...job, isOrdered: true } : job);
+    this.#start(job.kind === "promote" ? { ...job, isOrdered: true } : job, monoMs);
     return true;
   }
 
-  /** The promotion, or the check that it needs first; null: it has to wait. */
+  /** The `promote` job if the database passes the check, or else the job that decides the check; null: wait. */
   #towardsPromotion(): DataJob | null {
-    if (!this.#isComplete) return this.#check.jobFor(this.#known);
+    if (!this.#passesCheck) return this.#check.jobFor(this.#known);
     const abandons = this.#check.abandons(this.#known);
     const synced = this.#synced.required(this.#data?.source);
-    // Its settings may be from before `data.strict`.
+    // A new primary acknowledges nothing until the log names it. The source's settings may predate `data.strict`.
     const holdCommits = !this.#isSource || (this.#data?.isStrict === true && synced.length === 0);
     return { kind: "promote", holdCommits, synced, ...(abandons && { abandons }) };
   }
@@ -518,45 +545,60 @@ export class Database {
   }
 
   #chore(monoMs: number, { order, leaseMs }: DataLeaseState): DataJob | undefined {
-    if (this.#untilMonoMs === UNMANAGED || this.#reply === null || order !== undefined) return undefined;
+    if (this.#state.kind === "unmanaged" || this.#reply === null || order !== undefined) return undefined;
     return choresOf(this.#facts, this.#reply, leaseMs).find(({ kind }) => this.#jobs.mayTry(kind, monoMs));
   }
 
-  /** The jobs that it needs, the most urgent first. */
-  #wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataLeaseState): readonly DataJob[] {
+  /** The jobs that the database needs without an order, the most urgent first. */
+  #wanted(monoMs: number, leaseState: DataLeaseState): readonly DataJob[] {
+    const { leaseEndMonoMs, serving } = leaseState;
     const data = this.#data;
     const facts = this.#facts;
-    const stopped = this.#stopped;
-    if (this.#untilMonoMs === UNMANAGED) return [];
+    if (this.#state.kind === "unmanaged") return [];
     if (data === undefined) {
-      // Only a lease shows that the reply is current. An outdated one does no harm to a standby that streams.
+      // Only a lease proves that the group has lost its `data`. A streaming standby is safe to release in any case.
       const isSafe =
         leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.#isSpare;
       return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
-    const isRecent = stopped !== null && monoMs - stopped.atMonoMs < TIMEOUT_MS;
-    if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
+    // Whoever has stopped it may be restarting or restoring it.
+    if (this.#stopped?.isByOthers && (this.#hasJustStopped(monoMs) || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.#mayResume) {
       const job = this.#towardsPromotion();
       return job !== null && this.#jobs.mayTry("promote", monoMs) ? [job] : [];
     }
     if (this.#isSpare) return [];
-    // The directory may have been replaced again, or a standby lost.
+    // A failed check is repeated: the newer files may be back, or the standby that had more may be gone.
     if (this.#check.behind !== undefined && this.#jobs.mayTry("inspect", monoMs))
       return [this.#check.inspection(this.#known)];
+    return this.#wantedAsStandby(monoMs, data, leaseState);
+  }
+
+  #wantedAsStandby(monoMs: number, data: DataReply, { serving, own }: DataLeaseState): readonly DataJob[] {
     const from = this.#upstream.wanted(this.#reply, own);
-    // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
-    // Without a source, the sites can only be compared while it runs.
+    // With nobody to follow, a stopped server is started read-only, because only then can its site be compared or
+    // take over. Behind an open gate that waits, or clients would find it read-only.
     const mayStart = serving === null || data.source === undefined;
     if (from === null || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs))
-      return facts.role === "stopped" && !isRecent && mayStart ? [{ kind: "start" }] : [];
-    if (this.#upstream.isFollowing(from, monoMs) || this.#needsStop || data.source === undefined) return [];
+      return this.#facts.role === "stopped" && !this.#hasJustStopped(monoMs) && mayStart
+        ? [{ kind: "start" }]
+        : [];
+    if (
+      this.#upstream.isFollowing(from, monoMs) ||
+      this.#state.kind !== "fenced" ||
+      data.source === undefined
+    )
+      return [];
     const { epoch, covers = [] } = data.source;
     const isCovered = data.isSynchronous && covers.includes(this.#self.site);
     return [
       { kind: "rejoin", from, epoch, discard: data.rejoin?.discard ?? null, ...(isCovered && { isCovered }) },
     ];
+  }
+
+  #hasJustStopped(monoMs: number): boolean {
+    return this.#stopped !== null && monoMs - this.#stopped.atMonoMs < TIMEOUT_MS;
   }
 
   #wantedAsPrimary(

@@ -14,15 +14,15 @@ import type { Branch } from "../../model/database/history.js";
 
 export type DataJob =
   /**
-   * Find the `history` that it would have if it were promoted now, and fail if that is unknown. It may be started
-   * read-only for this, but is never made writable. The fingerprints in `expected` are compared with its log.
+   * Find the `history` that the database would have if it were promoted now, and fail if that is unknown. It may be
+   * started read-only for this, but is never made writable. The fingerprints in `expected` are compared with its log.
    */
   | { readonly kind: "inspect"; readonly expected?: readonly Branch[] }
   /**
-   * Make it writable, starting it if need be, and make every later start read-only. `holdCommits`: unless it is
-   * writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as when
-   * it last ran. Fails for good if it is empty or half rebuilt. `abandons`: it once had these branches, and goes on
-   * with less of them. A standby that has the rest must then not mistake the new writes for their continuation.
+   * Make the database writable, starting it if need be, and make every later start read-only. `holdCommits`: unless it
+   * is writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as
+   * when it last ran. Fails for good if it is empty or half rebuilt. `abandons`: it once had these branches, and goes
+   * on with less of them. A standby that has the rest must then not mistake the new writes for their continuation.
    */
   | {
       readonly kind: "promote";
@@ -39,20 +39,21 @@ export type DataJob =
   | { readonly kind: "sync"; readonly sites: readonly SiteId[]; readonly awaitsStandby?: true }
   /** Commit a transaction that changes no data, the way that a client would, but without waiting for a standby. */
   | { readonly kind: "verify" }
-  /** Stop it, and confirm that `to` has stored all of its log. Touches nothing if `to` is not keeping up. */
+  /** Stop the primary, and confirm that `to` has stored all of its log. Touches nothing if `to` is not keeping up. */
   | { readonly kind: "drain"; readonly to: SiteId }
   /**
-   * Done once it is not writable and cannot become so, without acknowledging a waiting commit. A standby that is not
-   * being promoted keeps running. A clean stop, which sends the standbys the rest of the log, may take `graceMs`.
+   * Done once the database is not writable and cannot become so, without acknowledging a waiting commit. A standby that
+   * is not being promoted keeps running. A clean stop, which sends the standbys the rest of the log, may take
+   * `graceMs`.
    */
   | { readonly kind: "stop"; readonly graceMs: number }
-  /** Start it read-only, with its data, log and settings as they are. */
+  /** Start the server read-only, with its data, log and settings as they are. */
   | { readonly kind: "start" }
   /**
-   * Make it a standby of `from`, by a rewind or a copy if need be. What only this site has is counted and kept first;
-   * more than `DISCARD_MAX` transactions need `discard` to be their `Diverged.id`. While `from` does not answer as a
-   * primary, it does no more than `start`, and fails. Cancelling it never interrupts a rewind.
-   * `isCovered` (`DataSource.covers`) raises that limit to the number of commits that can have been waiting.
+   * Make the database a standby of `from`, by a rewind or a copy if need be. What only this site has is counted and
+   * kept first; more than `DISCARD_MAX` transactions need `discard` to be their `Diverged.id`. While `from` does not
+   * answer as a primary, it does no more than `start`, and fails. Cancelling it never interrupts a rewind. `isCovered`
+   * (`DataSource.covers`) raises that limit to the number of commits that can have been waiting.
    */
   | {
       readonly kind: "rejoin";
@@ -66,7 +67,10 @@ export type DataJob =
    * role nor the sites that commits wait for, and is cancelled as soon as another job is due.
    */
   | { readonly kind: "upkeep" }
-  /** End the readers that its replay waits for, as `promote` and `rejoin` also do. It is cancelled like `upkeep`. */
+  /**
+   * End the readers that a standby's replay waits for, as `promote` and `rejoin` also do. It is cancelled like
+   * `upkeep`.
+   */
   | { readonly kind: "unblock" }
   /** The group no longer has `data`: commits wait for nobody, and a primary starts writable again. */
   | { readonly kind: "release" };

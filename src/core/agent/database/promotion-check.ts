@@ -1,9 +1,9 @@
 /**
- * The last test before a database is made writable (docs/internals/protocol.md, C8 and C9): the source must have what
+ * The last check before a database is made writable (docs/internals/protocol.md, C8 and C9): the source must have what
  * it once had, and a standby what was confirmed in its name.
  *
- * A reading may be older than what it is compared with. So any reading can pass the test, but only the one after a job
- * can fail it.
+ * A reading may be older than the expectation that it is compared with. So any reading can pass the check, but only
+ * the fresh reading after an `inspect` or `start` job can fail it.
  */
 import type { SiteId } from "../../base/ids.js";
 import {
@@ -26,30 +26,31 @@ export interface Known {
   readonly facts: DataFacts;
   readonly data: DataReply | undefined;
   readonly reading: SourceReading | undefined;
-  /** Its site has elected it, or may, in place of another server. It then need not match the other sites. */
+  /** This server replaces, or may replace, its site's former leader, so it need not match the other sites. */
   readonly isSuccessor: boolean;
 }
 
 export class PromotionCheck {
   readonly #group: string;
   readonly #site: SiteId;
-  /** It has passed, and has not been seen read-only since. */
+  /** The database has passed, and has not been seen read-only since. */
   #hasPassed = false;
-  /** Its directory may have been replaced since an agent last promoted it. */
+  /** The server's directory may have been replaced since an agent last promoted it. */
   #wasDown: boolean;
-  /** This process has seen it as the primary, so its own last reading is as good as a standby's. */
+  /** This process has read the database as the source, so it need not wait for the standbys' reports. */
   #hasWatched = false;
-  /** From its last reading since it passed. */
+  /** The history in the database's last reading since it passed. */
   #branches: readonly Branch[] = [];
-  /** What was known when the running job began; null: that job is not for this test. */
+  /** What was known when the running job began; null: that job is not for this check. */
   #asked: Known | null = null;
-  /** What it lacked when it last passed. */
+  /** The log that the database lacked, within `loss`, when it last passed. */
   #missing: MissingLog | undefined;
-  /** The same, once it has become writable like that. */
+  /** The log that the database lacked when it last became writable. */
   resumedWithout: MissingLog | undefined;
+  /** Why the source has failed the check. */
   behind: Behind | undefined;
-  /** It is writable, and must not be. */
-  needsStop = false;
+  /** The database has failed the check, but somebody else has made it writable. */
+  isWronglyWritable = false;
 
   constructor(group: string, site: SiteId, wasDown: boolean) {
     this.#group = group;
@@ -67,7 +68,7 @@ export class PromotionCheck {
 
   onReadOnly(): void {
     this.#hasPassed = false;
-    this.needsStop = false;
+    this.isWronglyWritable = false;
     this.#wasDown = true;
     this.#branches = [];
   }
@@ -78,14 +79,14 @@ export class PromotionCheck {
     if (hasAbandoned) this.#onResumed();
   }
 
-  /** The first measure of a gap is the best: a later one no longer has the reading from before it. */
+  /** Keeps the first measurement of a loss, because only that one was compared with the reading from before it. */
   #onResumed(): void {
     if (this.#missing !== undefined && this.#missing.id !== this.resumedWithout?.id)
       this.resumedWithout = this.#missing;
     this.#missing = undefined;
   }
 
-  /** A quick restore may fit between two readings. */
+  /** Whether the history is shorter than at the last reading: a quick restore may fit between two of them. */
   hasShrunk({ history }: DataFacts): boolean {
     return history !== undefined && shortfall(history.branches, this.#branches) > 0;
   }
@@ -103,7 +104,8 @@ export class PromotionCheck {
     if (this.#hasPassed) return true;
     if (!this.#isSource(known)) return this.#hasConfirmed(known);
     const { reached, elsewhere, doubt } = expectedOf(known);
-    // Only the job compares fingerprints. A successor has been a standby, and its election must not wait for a job.
+    // Only the `inspect` job compares fingerprints. A successor has been a standby, and its election must not wait for
+    // a job.
     const mayBeRewritten = this.#wasDown && (this.#hasWatched || !known.isSuccessor);
     if (mayBeRewritten && reached.some(({ fingerprint }) => fingerprint !== undefined)) return false;
     const own = known.facts.history?.branches ?? [];
@@ -112,7 +114,7 @@ export class PromotionCheck {
     );
   }
 
-  /** The job whose reading decides; null: it is too early. */
+  /** The job whose reading decides the check; null: a standby's report is still awaited. */
   jobFor(known: Known): DataJob | null {
     if (!this.#isSource(known)) return { kind: "start" };
     return this.#isPending(known) ? null : this.inspection(known);
@@ -126,7 +128,7 @@ export class PromotionCheck {
     this.#asked = known;
   }
 
-  /** The outcome of a job that has just ended: a failure, if it was for this test and the database has not passed. */
+  /** The outcome of a job that has just ended: a failure, if it was for this check and the database has not passed. */
   evaluate(job: DataJob, outcome: StepOutcome, now: Known): StepOutcome {
     const asked = this.#asked;
     this.#asked = null;
@@ -141,12 +143,12 @@ export class PromotionCheck {
     if (job.kind === "start") {
       if (outcome.kind !== "done" || this.#hasConfirmed(now)) return outcome;
       const remedy = `bring the former primary back, or accept the loss with ${forceCommand(this.#group, this.#site)}`;
-      // It may still be replaying its log.
+      // The failure is retriable, because the standby may still be replaying its log.
       return failure(`the standby does not show all that was confirmed in its name: ${remedy}`, true);
     }
     const { role, history } = now.facts;
     if (outcome.kind !== "done" || history === undefined) {
-      this.needsStop = role === "primary" && this.#wasDown && !this.#hasPassed;
+      this.isWronglyWritable = role === "primary" && this.#wasDown && !this.#hasPassed;
       return outcome.kind === "done" ? failure("its history is not known", true) : outcome;
     }
     // The standbys of a running primary may have overtaken this reading.
@@ -157,7 +159,7 @@ export class PromotionCheck {
       ? missingLog(history.branches, expected.reached, role === "primary")
       : undefined;
     if (role === "primary") this.#onResumed();
-    this.needsStop = role === "primary" && !this.#hasPassed;
+    this.isWronglyWritable = role === "primary" && !this.#hasPassed;
     return this.behind === undefined
       ? outcome
       : failure(describeBehind(this.behind, this.#group, this.#site), false);
