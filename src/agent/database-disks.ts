@@ -1,9 +1,9 @@
-/** Looks at a database's disks in the background, because a look at a broken disk may never end. */
+/** Examines a database's disks in the background, because a call to a broken disk may never return. */
 import type { Database } from "../kinds/databases/contract.js";
 import { type DiskFinding, examineDisks, tryDisks } from "../kinds/databases/disks.js";
 
 const EVERY_MS = 1000;
-/** Each trial starts a program. One that has found something is repeated as often as the other look. Unit: ms. */
+/** Trial writes are rare, because each starts a program. After a finding, they run at `EVERY_MS`. Unit: ms. */
 const TRY_EVERY_MS = 10_000;
 const SILENT_MS = 5000;
 const SILENT: DiskFinding = { state: "unknown", why: "a disk of the database does not answer" };
@@ -41,7 +41,7 @@ export class DiskWatch {
     return [...this.#examination.findings, ...this.#trial.findings];
   }
 
-  /** Looks again if that is due. `mayWrite`: a temporary file would be in nobody's way. */
+  /** Examines the disks again if that is due. `mayWrite`: a temporary file would be in nobody's way. */
   update(mayWrite: boolean): void {
     const database = this.#database;
     void this.#examination.repeat(EVERY_MS, async () => examineDisks(await database.directories()));

@@ -31,7 +31,7 @@ while [ $tries -lt 20 ] && read -r pid < "$1.pid" && [ "$pid" = $$ ]; do
   fi
 done
 `;
-/** Without default dependencies it also keeps watch during a shutdown. */
+/** Without default dependencies, the guard's unit keeps running during a shutdown. */
 const PROPERTIES =
   "DefaultDependencies=no IgnoreOnIsolate=yes Restart=on-failure Nice=-10 OOMScoreAdjust=-1000";
 /** The wait for a new guard, which is also the pause before the next attempt. */
@@ -50,7 +50,7 @@ export function guardedGroups(config: HostConfig): readonly string[] {
       .filter((name) => name.startsWith(prefix) && name.endsWith(".database"))
       .map((name) => name.slice(prefix.length, -".database".length));
   } catch {
-    // What it cannot read, it has not written.
+    // An agent that cannot read the directory has left no deadline in it.
     return [];
   }
 }
@@ -81,14 +81,14 @@ export class DatabaseGuard {
     await this.#starting;
   }
 
-  /** Also ends a stop command that is under way, which could otherwise hit the database once it is a standby. */
+  /** Ends the guard, and any stop command under way, which could otherwise hit the database once it is a standby. */
   dismiss(): void {
     const pid = this.#pid();
     for (const suffix of ["", ".pid", ".stop", ".sh"]) rmSync(this.deadline.file + suffix, { force: true });
     try {
       if (pid !== null) process.kill(-pid, "SIGTERM");
     } catch {
-      // It has just exited.
+      // The guard has just exited.
     }
   }
 

@@ -1,4 +1,4 @@
-/** Looks at a database's writes and disks beside its readings, which must go on while these hang. */
+/** Checks a database's writes and disks separately from its readings, which must go on while these checks hang. */
 import { type DataFacts, type DiskProblem, mayBeWritable } from "../core/model/database/data.js";
 import { oneLine } from "../io/log/printable.js";
 import type { Database } from "../kinds/databases/contract.js";
@@ -7,10 +7,10 @@ import { messageOf } from "../runtime/failure.js";
 import { DiskWatch } from "./database-disks.js";
 
 const EVERY_MS = 1000;
-/** Less than any driver's time limit, so that a timeout is not taken for an answer. Unit: ms. */
+/** Shorter than any driver's time limit, so that a driver's timeout is not taken for an answer. Unit: ms. */
 const SILENT_MS = 1500;
 const SILENT = "the server does not answer";
-/** The system's words, as servers pass them on. */
+/** The operating system's messages for storage errors, which servers pass on. */
 const STORAGE_ERROR = /No space left on device|Read-only file system|Input\/output error|quota exceeded/i;
 
 type Watched = Pick<Database, "whyNoWrites" | "directories">;
@@ -19,11 +19,11 @@ export class WriteWatch {
   readonly disks: DiskWatch;
   readonly #database: Watched;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
-  /** Null: no question is open. */
+  /** When the pending `whyNoWrites` call began; null if none is pending. */
   #askedAtMs: number | null = null;
   /** The last result of `whyNoWrites`; undefined: it could not tell. */
   #answer: string | null | undefined;
-  /** Why it could not tell, although the server was read as a primary. */
+  /** Why `whyNoWrites` could not tell, although the server was read as a primary. */
   #doubt: string | undefined;
 
   constructor(database: Watched) {
@@ -31,7 +31,10 @@ export class WriteWatch {
     this.disks = new DiskWatch(database);
   }
 
-  /** Adds what is known to a reading, and looks again if that is due. An unmanaged database's disks are only read. */
+  /**
+   * Adds the latest findings to a reading, and checks again if that is due. An unmanaged database's disks are only
+   * read.
+   */
   addTo(facts: DataFacts, isManaged: boolean): DataFacts {
     const { role } = facts;
     if (role !== "primary") this.#doubt = undefined;
@@ -58,7 +61,10 @@ export class WriteWatch {
     return worst && { why: worst.why, hasFailed: worst.state === "failed" };
   }
 
-  /** A server may still have room inside its files, so a full disk counts only if it does not say otherwise. */
+  /**
+   * The write failure, if any. A server may still have room inside its files, so a full disk does not count while the
+   * server says that it takes writes.
+   */
   get #failure(): DataFacts["writeFailure"] {
     const [answer, disk] = [this.#answer, this.#disk];
     if (answer === null) return undefined;
@@ -67,7 +73,10 @@ export class WriteWatch {
     return answer === undefined ? undefined : { why: answer, isStorage: STORAGE_ERROR.test(answer) };
   }
 
-  /** Most servers say nothing about a full disk, so their answer alone does not show that they take writes. */
+  /**
+   * Why nobody knows whether the server takes writes. Most servers say nothing about a full disk, so their answer is
+   * not enough while a disk's state is unknown.
+   */
   get #whyUnknown(): string | undefined {
     return this.#doubt ?? this.disks.findings.find(({ state }) => state === "unknown")?.why;
   }

@@ -19,7 +19,7 @@ export interface Found {
   readonly instance: Instance;
 }
 
-/** Throws `CliError` unless there is exactly one. */
+/** Throws `CliError` unless exactly one database fits the address. */
 export async function findDatabase(at: HostPort): Promise<Found> {
   const listener = await listenerAt(at);
   if (listener === null) return findStopped(at.port);
@@ -53,10 +53,10 @@ async function startOf(pid: number): Promise<Start> {
   const [, ...words] = (await read("cmdline")).split("\0").filter((word) => word !== "");
   const name = /\/system\.slice\/(?:.*\/)?([^/\n]+)\.service$/m.exec(await read("cgroup"))?.[1];
   const unit = name === undefined || !hasSystemd() ? null : await showUnit(name);
-  // A server that was started from cron or a shell is in a unit too, but not in its own.
+  // A server that was started from cron or a shell is in a unit too, but that unit is not the server's own.
   const parent = Number(/^PPid:\s+(\d+)/m.exec(await read("status"))?.[1]);
   const isOwn = unit !== null && (unit.pid === pid || (unit.pid === parent && /mysql|maria/.test(`${name}`)));
-  // Redis overwrites its arguments.
+  // Redis overwrites its arguments with a title, so they are taken from its unit.
   const hasTitle = isOwn && words.length === 0;
   return {
     unit: isOwn ? unit.unit : null,

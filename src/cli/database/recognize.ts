@@ -6,7 +6,7 @@ const PRODUCT_NAMES = {
   postgresql: "PostgreSQL",
   mysql: "MySQL",
   mariadb: "MariaDB",
-  // With a password, both give the same answer. The host finds out which one it has.
+  // With a password set, both give the same answer. The setup on the host finds out which one it is.
   redis: "Redis or Valkey",
 } as const;
 
@@ -23,9 +23,9 @@ export function productName(product: DatabaseProduct): string {
   return PRODUCT_NAMES[product];
 }
 
-/** Null: nothing answers, or something else does. */
+/** Null: nothing answers at the address, or something other than a known database does. */
 export async function recognizeDatabase(at: HostPort): Promise<DatabaseProduct | null> {
-  // MySQL speaks first, so it sees one connection. It blocks a host after a hundred without a login.
+  // MySQL speaks first, so one connection identifies it. That matters: it blocks a host after 100 without a login.
   const answer = await firstAnswer(at, SSL_REQUEST);
   if (answer === null) return null;
   if (answer === "S" || answer === "N") return "postgresql";
@@ -35,7 +35,7 @@ export async function recognizeDatabase(at: HostPort): Promise<DatabaseProduct |
   return /^(\+PONG|-(NOAUTH|NOPERM|DENIED|LOADING|MASTERDOWN|BUSY))\b/.test(pong ?? "") ? "redis" : null;
 }
 
-/** Packet number 0, with version 10 of the protocol, or with an error such as "Host is blocked". */
+/** A MySQL greeting is packet number 0, with protocol version 10 or an error such as "Host is blocked". */
 function isMysqlGreeting(answer: string): boolean {
   return answer.slice(2, 4) === "\0\0" && ["\x0a", "\xff"].includes(answer.charAt(4));
 }

@@ -37,7 +37,7 @@ interface Talk {
   readonly secretFile: string | undefined;
 }
 
-/** Can be repeated. Throws `CliError`. */
+/** Resolves with the `database` block once the server lacks nothing. Can be repeated. Throws `CliError`. */
 export async function takeDatabase(wanted: WantedDatabase, talk: Talk): Promise<object> {
   try {
     return await prepare(wanted, talk);
@@ -80,14 +80,14 @@ async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
   }
 }
 
-/** Resolves once the lines have run. */
+/** Shows the lines, and runs them if the operator agrees. Throws `CliError` unless they all ran. */
 async function offer(name: string, { lines, harm }: Needs, { prompter, cli }: Talk): Promise<void> {
   const shell = `${cli.env["SUDO_USER"] === undefined ? "" : "sudo "}sh -e`;
   cli.note(`These lines add what ${name} lacks:\n\n${[`${shell} <<'EOF'`, ...lines, "EOF"].join("\n")}\n`);
   cli.note(harm ?? "They restart nothing, and change no data.");
   const parse = (text: string): boolean =>
     /^(y|yes|n|no)$/i.test(text) ? /^y/i.test(text) : refuse("Answer yes or no.");
-  // A line from a pipe was not written for this question.
+  // Only a terminal can agree: input from a pipe was not written to answer this question.
   const agrees =
     process.stdin.isTTY && (await prompter.ask({ flag: "an answer", text: "Run them now?", parse }, "no"));
   if (!agrees) throw notReady(`${name} is unchanged: run the lines above when it suits you`);

@@ -96,7 +96,7 @@ export class AgentWatch {
   readonly #healthyMs = new Map<TargetKey, number>();
   /** By target whose agent reports a failure: the other sites must answer after this time (unheard.ts). */
   readonly #failedMs = new Map<TargetKey, number>();
-  /** Those for which they have not been asked yet. */
+  /** Failed targets that the other sites have not been asked about. */
   readonly #unasked = new Set<TargetKey>();
   readonly #onUrgent: ((dueMs: number) => void) | undefined;
   #lastFailsafes: LiveStatus["agents"] = {};

@@ -3,13 +3,13 @@ import type { DataFacts } from "../../model/database/data.js";
 import type { SavedReply } from "../handover-state.js";
 import type { DataJob } from "./job.js";
 
-/** The most urgent first. */
+/** The chores that are due, the most urgent first. */
 export function choresOf(facts: DataFacts, { data, coming }: SavedReply, leaseMs: number): DataJob[] {
   if (data === undefined) return [];
-  // This is the age that the leader stated, so a standby that is merely cut off keeps its readers.
+  // The age is the leader's, not this host's, so a standby that is merely cut off keeps its readers.
   const isSourceLost = !data.isOnHold && (data.reading?.ageMs ?? 0) > leaseMs;
   const jobs: DataJob[] = [];
-  // With a long backlog the standby is unfit, and no switch would begin before it has replayed that.
+  // A lost source is reason enough: a long backlog makes the standby unfit, so no switch would begin until it is gone.
   if (facts.blockingReader !== undefined && (coming !== null || isSourceLost)) jobs.push({ kind: "unblock" });
   if (facts.needsUpkeep) jobs.push({ kind: "upkeep" });
   return jobs;

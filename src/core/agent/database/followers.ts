@@ -2,20 +2,20 @@
 import type { SiteId } from "../../base/ids.js";
 import type { DataFacts, Follower } from "../../model/database/data.js";
 
-/** A dying primary loses its followers first, and that must not count against them. Unit: ms. */
+/** How long a follower may go unlisted, because a dying primary loses its healthy followers first. Unit: ms. */
 const ABSENT_MS = 1000;
-/** A database lists a follower behind a dead link for as long as a minute. Unit: ms. */
+/** How long a follower may make no progress. Behind a dead link, it stays listed for up to a minute. Unit: ms. */
 const STALLED_MS = 3000;
 /** A follower is close if it has everything that was written until this long ago. Unit: ms. */
 const CLOSE_MS = 1000;
 
 interface Progress extends Follower {
   readonly listedAtMonoMs: number;
-  /** When it last advanced, or had everything. */
+  /** When the follower last advanced, or had everything. */
   readonly movedAtMonoMs: number;
-  /** A past position of the primary, which it has yet to reach. */
+  /** A past position of the primary, which the follower has yet to reach. */
   readonly goal: { readonly position: number; readonly atMonoMs: number };
-  /** It has everything that was written until then. */
+  /** The follower has everything that was written up to this time. */
   readonly completeToMonoMs: number;
 }
 
@@ -59,7 +59,7 @@ export class Followers {
     for (const { site } of impostors) this.#impersonated.set(site, monoMs);
   }
 
-  /** As `streaming`, with everything that has released a commit in a site's name. */
+  /** Like `streaming`, but includes every confirmation that has released a commit in a site's name. */
   get confirmed(): readonly Follower[] {
     const awaited = [...this.#awaited].flatMap(([site, position]) =>
       position > 0 ? { site, position } : [],
@@ -76,7 +76,7 @@ export class Followers {
     return [...this.#sites.values()].map(({ site, position }) => ({ site, position }));
   }
 
-  /** Commits that wait for it would hang, or be released by another server. */
+  /** Whether commits that wait for the site would hang, or be released by another server. */
   isLost(site: SiteId): boolean {
     return this.#isImpersonated(site) || this.#isSilent(site);
   }
@@ -86,12 +86,12 @@ export class Followers {
     return [...this.#awaited.keys()].filter((site) => this.#isSilent(site) && !this.#isImpersonated(site));
   }
 
-  /** What it has confirmed is known, so an older copy of it would be recognised. */
+  /** Whether the site's confirmed position is known, so that an older copy of its database would be recognised. */
   hasConfirmed(site: SiteId): boolean {
     return (this.#awaited.get(site) ?? 0) > 0;
   }
 
-  /** It streams with less than it had confirmed. */
+  /** Whether the site now streams from a position below the one that it had confirmed. */
   hasGoneBack(site: SiteId): boolean {
     return (this.#sites.get(site)?.position ?? Number.POSITIVE_INFINITY) < (this.#awaited.get(site) ?? 0);
   }
@@ -103,7 +103,7 @@ export class Followers {
       : this.#readAtMonoMs - last.movedAtMonoMs > STALLED_MS;
   }
 
-  /** Commits could begin to wait for it without a long pause. */
+  /** Whether commits could begin to wait for the site without a long pause. */
   isClose(site: SiteId): boolean {
     if (this.#isImpersonated(site)) return false;
     const last = this.#sites.get(site);

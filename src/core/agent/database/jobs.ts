@@ -10,7 +10,10 @@ import { isInEffect } from "./synced-sites.js";
 type Kind = DataJob["kind"];
 
 const BACKOFF_MS = 500;
-/** Clients or a switch are waiting for most jobs. A rejoin can be costly, and `pointsman rejoin` repeats it at once. */
+/**
+ * The longest backoff. Most jobs keep clients or a switch waiting. A rejoin can be costly, so it waits longer, unless
+ * `pointsman rejoin` repeats it at once.
+ */
 const BACKOFF_MAX_MS = { usual: 3000, rejoin: 30_000 };
 
 interface Failure {
@@ -52,7 +55,7 @@ export class DataJobs {
     for (const kind of kinds) this.#failures.delete(kind);
   }
 
-  /** No backoff delays a job of that kind. */
+  /** Whether a job of that kind may start now, or is still backing off. */
   mayTry(kind: Kind, monoMs: number): boolean {
     const failure = this.#failures.get(kind);
     return failure === undefined || monoMs - failure.atMonoMs >= failure.backoffMs;
@@ -64,7 +67,7 @@ export class DataJobs {
     this.#context.emit({ kind: "data_job", run, group: this.#group, job });
   }
 
-  /** The job still counts as running until it has ended. */
+  /** Asks the running job to stop. It still counts as running until it has ended. */
   cancel(): void {
     if (this.#current?.isCancelled !== false) return;
     this.#current.isCancelled = true;
@@ -83,7 +86,7 @@ export class DataJobs {
   }
 }
 
-/** A success that the reading after it contradicts is a failure. */
+/** Turns a job's success into a failure if the reading after it contradicts that success. */
 export function checkedOutcome(job: DataJob, outcome: StepOutcome, facts: DataFacts): StepOutcome {
   if (outcome.kind !== "done" || isBorneOut(job, facts)) return outcome;
   const message = `it had no effect: ${facts.problem ?? "run `pointsman agent check` on that host"}`;

@@ -1,14 +1,14 @@
 /**
- * Keeps the log's `synced` sites, and those that the primary's commits wait for, in step (docs/internals/protocol.md,
- * C6).
+ * Keeps two lists in step: the log's `synced` sites, and the sites that the primary's commits wait for
+ * (docs/internals/protocol.md, C6).
  *
  * Invariant: commits wait for every site that the log names, or that a request in flight could still add. So:
- * - a site is requested only when commits wait for it, and it has stored everything from before they did;
+ * - a site is requested only when commits wait for it, and it has stored everything written before that wait began;
  * - the setting changes only while this process's latest request is the committed one. Requests are compare-and-set, so
  *   no earlier one, even of an earlier process, can be applied after that.
  *
- * With `data.strict`, commits never wait for nobody. The last sites stay synced when they are lost, so that they can
- * still take over.
+ * With `data.strict`, commits always wait for a standby. The last synced sites stay synced when they are lost, so that
+ * they can still take over.
  */
 import type { Epoch, SiteId } from "../../base/ids.js";
 import type { DataFacts, DataReply, DataSource, SyncRequest } from "../../model/database/data.js";
@@ -36,7 +36,7 @@ export class SyncedSites {
   /** By site: the primary's position when commits began to wait for it. */
   #marks = new Map<SiteId, number>();
 
-  /** `incarnation` is random, so the tokens that are counted from it are this process's own. */
+  /** Tokens count up from `incarnation`, which is random, so that no other process uses the same ones. */
   constructor(site: SiteId, incarnation: number) {
     this.#site = site;
     this.#token = incarnation;
@@ -59,7 +59,10 @@ export class SyncedSites {
     this.#marks.clear();
   }
 
-  /** A job that adds or keeps a site which is to be dropped would hold up the one that ends the wait for it. */
+  /**
+   * Whether the job makes commits wait for a lost site that the latest request leaves out. Such a job would hold up the
+   * next one, which ends that wait.
+   */
   isOutdated({ sites }: Sync, followers: Followers | null): boolean {
     return sites.some((site) => followers?.isLost(site) !== false && !this.#latest?.synced.includes(site));
   }
@@ -72,7 +75,7 @@ export class SyncedSites {
     this.#marks = new Map(waitsFor.map((site) => [site, position]));
   }
 
-  /** Returns true if it has made a new request. */
+  /** Works out which sites should be synced. Returns true if that has led to a new request. */
   update(
     epoch: Epoch,
     { source, isSynchronous, isStrict }: DataReply,
@@ -104,7 +107,7 @@ export class SyncedSites {
     return true;
   }
 
-  /** The `sync` job that is due, if any. `mayAdd`: also for sites that are not synced yet. */
+  /** The `sync` job that is due, if any. `mayAdd`: the job may include sites that are not synced yet. */
   due(
     facts: DataFacts,
     followers: Followers,

@@ -38,7 +38,10 @@ export class Upstream {
     return this.#followed?.site === site && monoMs - this.#followed.atMonoMs < TIMEOUT_MS;
   }
 
-  /** A source without new readings may be an older copy that has started writable. */
+  /**
+   * Whether the source has been read just now, or since this standby last followed it or tried to. A source without new
+   * readings may be an older copy that has started writable.
+   */
   isSourceRead(reading: SourceReading | undefined, monoMs: number): boolean {
     const followedAtMonoMs = this.#followed?.atMonoMs ?? Number.NEGATIVE_INFINITY;
     const sinceMonoMs = Math.max(this.triedAtMonoMs, followedAtMonoMs + FRESH_MS);

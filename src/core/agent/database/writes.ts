@@ -4,9 +4,9 @@ import type { SiteId } from "../../base/ids.js";
 import type { DataClaim, DataFacts, DataReply, WriteFailure } from "../../model/database/data.js";
 import { cutFaultText } from "../../model/status/readiness.js";
 
-/** A query's temporary files can fill a disk for a moment. Unit: ms. */
+/** How long a storage error must last, because a query's temporary files can fill a disk for a moment. Unit: ms. */
 const GIVE_WAY_MS = 5000;
-/** After a longer gap between readings the agent itself was paused, and has seen nothing last. Unit: ms. */
+/** The most that a gap between readings counts for. In a longer gap the agent was paused, and saw nothing. Unit: ms. */
 const GAP_MAX_MS = 1000;
 
 /** The failure of a primary whose commits wait for a standby that it does not have. */
@@ -36,7 +36,10 @@ export class DataWrites {
     this.unwritable = failure && { ...failure, forMs: before === undefined ? 0 : before.forMs + gapMs };
   }
 
-  /** Any other cause is somebody's intention, or may follow the clients to the next site. */
+  /**
+   * Why the site should give way. Only a lasting storage error counts: any other cause is either intended, or may
+   * follow the clients to the next site.
+   */
   get trouble(): string | null {
     if (this.unwritable === undefined || this.#storageMs < GIVE_WAY_MS) return null;
     return cutFaultText(`its database takes no writes: ${this.unwritable.why}`);

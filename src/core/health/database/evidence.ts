@@ -9,11 +9,14 @@ import type { GroupState } from "../../model/state.js";
 export interface HeardData {
   readonly claim: DataClaim;
   readonly ageMs: number;
-  /** The time since its agent was first heard. */
+  /** The time since the database's agent was first heard. */
   readonly knownMs: number;
-  /** The highest epoch that its agent had seen then, and has seen now. A resume overwrites the agent's own. */
+  /**
+   * The highest epoch that the agent had seen at its first report, and at its latest. The first is kept because a
+   * resume overwrites the agent's own.
+   */
   readonly seen: readonly [Epoch, Epoch];
-  /** What it had when it last streamed from the present source. */
+  /** The branches that the database had when it last streamed from the present source. */
   readonly followed: readonly Branch[];
 }
 

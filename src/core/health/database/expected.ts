@@ -18,7 +18,7 @@ import {
 import { grantEpoch, runningPlan } from "../../model/group.js";
 import { confirmedAt, type DataEvidence, heardAt } from "./evidence.js";
 
-/** With these reasons for staying, a source that waited for a failover would wait for a person. */
+/** When the policy stays for one of these reasons, no failover is coming, so the source must not wait for one. */
 const NO_FAILOVER: readonly (string | null)[] = ["no_candidate", "all_down", "budget_spent"];
 
 /** `isFit`: whether a site could take over. */
@@ -74,7 +74,7 @@ export function behindOf(evidence: DataEvidence): Behind | undefined {
   return behindAnother(history, expected.later) ?? evaluateHistory(history, expected) ?? behind;
 }
 
-/** A silent site is no reason to stay down, unless the data may have moved there. */
+/** Why the source is not proven to be the newest. An unreadable site matters only if the data may have moved. */
 function whyUnproven(evidence: DataEvidence): string | undefined {
   const { ticket } = evidence.state;
   const isMissed = (seen: number): boolean =>
@@ -106,7 +106,7 @@ export function isReporting(evidence: DataEvidence, site: SiteId): boolean {
   return (heardAt(evidence, site)?.ageMs ?? Number.POSITIVE_INFINITY) <= evidence.leaseMs;
 }
 
-/** A database that waits for consent has been compared already. */
+/** Whether it is known what the site's database contains. One that waits for consent has been compared already. */
 export function isKnown(evidence: DataEvidence, site: SiteId): boolean {
   const facts = heardAt(evidence, site)?.claim.facts;
   if (facts === undefined) return false;
@@ -116,7 +116,7 @@ export function isKnown(evidence: DataEvidence, site: SiteId): boolean {
   return facts.history !== undefined || facts.role === "empty" || facts.diverged?.isWaiting === true;
 }
 
-/** Any other site may have writes that a failover or an operator has given up. */
+/** Whether the site has streamed from this source. If not, it may have writes that a failover or a person gave up. */
 function hasFollowed({ state, reading }: DataEvidence, site: SiteId): boolean {
   return [...(state.reached?.followers ?? []), ...(reading?.followers ?? [])].some(
     (one) => one.site === site,
@@ -128,7 +128,10 @@ function headOf({ state, reading }: DataEvidence): string | undefined {
   return (reading?.branches ?? state.reached?.branches)?.at(-1)?.id;
 }
 
-/** What a standby has of that branch. A later one of its own comes from a promotion that acknowledged nothing. */
+/**
+ * What a standby has of the source's last branch. A later branch of its own is ignored, because it comes from a
+ * promotion that acknowledged nothing.
+ */
 function receivedBy(evidence: DataEvidence, site: SiteId): readonly Branch[] {
   const heard = heardAt(evidence, site);
   if (heard === undefined || !hasFollowed(evidence, site)) return [];
@@ -136,7 +139,10 @@ function receivedBy(evidence: DataEvidence, site: SiteId): readonly Branch[] {
   return longest(heard.followed, present).filter(({ id }) => id === headOf(evidence));
 }
 
-/** The site may have been the source since the log ends, unless it left the source's history before that. */
+/**
+ * The site's newest branches, in case it became the source without the log's knowledge. Empty if the site had left the
+ * source's history before the last known branch, or waits for consent.
+ */
 function laterAt(evidence: DataEvidence, site: SiteId): readonly Branch[] {
   const { history, diverged } = heardAt(evidence, site)?.claim.facts ?? {};
   const head = headOf(evidence);

@@ -41,7 +41,7 @@ export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
   }
   if (role === "primary" && site === evidence.state.ticket.site)
     return { opinion: "up", text: "it has been promoted" };
-  // A lost primary's last word would read as a second writable database.
+  // A lost primary's last report would otherwise look like a second writable database.
   if (role === "primary" && heard.ageMs > evidence.leaseMs) return down("its database has not rejoined yet");
   const why =
     whyNoRoom(evidence, heard.claim) ??
@@ -54,7 +54,7 @@ export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
     : { opinion: "up", text: "its lag is within `data.loss`" };
 }
 
-/** Only the one site whose database is writable may be first, and only if no other could be. */
+/** A site may be the first primary only if its database is writable, and no other site's could be. */
 function asFirstPrimary({ sites }: DataEvidence, site: SiteId): Fitness {
   const all = [...sites].map(([at, heard]) => {
     if (!("claim" in heard)) return { ...heard, isAsNeeded: false };
@@ -68,14 +68,20 @@ function asFirstPrimary({ sites }: DataEvidence, site: SiteId): Fitness {
   return { opinion: all.every(({ isAsNeeded }) => isAsNeeded) ? "up" : "down", text };
 }
 
-/** What the source's agent says now. Its last word must not keep a standby from replacing a lost site. */
+/**
+ * The write failure that the source's agent reports now. An old report must not keep a standby from replacing a lost
+ * site.
+ */
 function failureOfSource(evidence: DataEvidence): DataClaim["unwritable"] {
   const { source } = evidence.state;
   const heard = source && heardAt(evidence, source.site);
   return heard !== undefined && heard.ageMs <= evidence.leaseMs ? heard.claim.unwritable : undefined;
 }
 
-/** A nearly full disk is better than a dead primary, but would soon end like a full one. */
+/**
+ * Why the site's disk makes it unfit. A nearly full disk is better than a dead primary, but is no escape from a storage
+ * error, because it would soon be full too.
+ */
 function whyNoRoom(evidence: DataEvidence, { facts: { disk } }: DataClaim): string | null {
   if (disk === undefined) return null;
   return disk.hasFailed || failureOfSource(evidence)?.isStorage === true ? disk.why : null;
@@ -124,14 +130,20 @@ export function whyShortOfConfirmed(evidence: DataEvidence, site: SiteId): strin
     : null;
 }
 
-/** Stricter than `whyShortOfConfirmed`, for a forced move, before which the standby's agent compares nothing. */
+/**
+ * Whether the standby's own report shows all that it has confirmed. A forced move needs this stricter form of
+ * `whyShortOfConfirmed`, because the standby's agent compares nothing before it.
+ */
 export function showsAllConfirmed(evidence: DataEvidence, site: SiteId): boolean {
   const facts = heardAt(evidence, site)?.claim.facts;
   const confirmed = evidence.reading?.followers.find((one) => one.site === site);
   return facts?.role === "standby" && confirmed !== undefined && facts.position >= confirmed.position;
 }
 
-/** A drain proves only that the standby has what the source has now, which may be an older copy. */
+/**
+ * Whether the standby lacks writes from the source's last reading. A drain proves only that the standby has what the
+ * source has now, which may be an older copy.
+ */
 export function lacksLastReading(evidence: DataEvidence, site: SiteId): boolean {
   const { reading, slackMs } = evidence;
   const { claim, ageMs = 0 } = heardAt(evidence, site) ?? {};
@@ -140,7 +152,7 @@ export function lacksLastReading(evidence: DataEvidence, site: SiteId): boolean 
   return shortfall(own, reading.branches ?? []) > 0 && behindBytes(evidence, site) !== 0;
 }
 
-/** It lacks at least this much, even if the source has since begun another timeline. */
+/** Why the site's lag exceeds `data.loss`. It lacks at least that much, even if the source is on a new timeline. */
 export function whyBeyondLoss(evidence: DataEvidence, site: SiteId): string | null {
   const { lossBytes } = evidence.limits;
   const behind = (evidence.reading?.position ?? 0) - receivedAt(evidence, site);
@@ -166,7 +178,10 @@ function isLagUnknown(evidence: DataEvidence, site: SiteId): boolean {
   return facts.position < position - (position % LOG_FILE_BYTES);
 }
 
-/** The standby's own report trails what it has confirmed to the source, unless it is clearly the later of the two. */
+/**
+ * The standby's position. Its own report usually trails what it has confirmed to the source, so the higher of the two
+ * counts, unless the report is clearly the later one.
+ */
 function receivedAt(evidence: DataEvidence, site: SiteId): number {
   const { reading, slackMs } = evidence;
   const heard = heardAt(evidence, site);

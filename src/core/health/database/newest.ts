@@ -12,11 +12,11 @@ import { isKnown, isReporting } from "./expected.js";
 /** A database that clients need, and that stays read-only until an operator acts. */
 export interface Unpromoted {
   readonly site: SiteId;
-  /** With the remedy. */
+  /** The reason, followed by the remedy. */
   readonly why: string;
 }
 
-/** Undefined: the group has a source, or may yet get one by itself. */
+/** The database that waits for an operator; undefined if the group has a source, or may yet get one by itself. */
 export function unpromotedOf(evidence: DataEvidence): Unpromoted | undefined {
   const { group, state } = evidence;
   if (state.source !== undefined || group.mode === "observe") return undefined;

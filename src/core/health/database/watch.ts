@@ -67,15 +67,15 @@ interface Heard extends Pick<AgentReport, "agent" | "incarnation" | "seq"> {
   readonly firstAtMonoMs: number;
   readonly seen: HeardData["seen"];
   readonly claim: DataClaim | undefined;
-  /** What it had when it last streamed from the source of that epoch. */
+  /** The branches that the database had when it last streamed from the source of that epoch. */
   readonly followed: { readonly epoch: Epoch; readonly branches: readonly Branch[] } | undefined;
-  /** When its database last answered it. */
+  /** When the database last answered the agent. */
   readonly answeredAtMonoMs: number;
-  /** Since when it has said that its database is not writable; null: it does not. */
+  /** Since when the agent has reported its database as not writable; null if it may be writable. */
   readonly readOnlySinceMonoMs: number | null;
 }
 
-/** An agent reads its database several times in this time, however often it renews. Unit: ms. */
+/** The lower limit of `slackMs`. An agent reads its database several times in it, however often it renews. Unit: ms. */
 const SLACK_MIN_MS = 1000;
 
 const groupsWithData = memoize(({ groups }: ClusterConfig) =>
@@ -97,7 +97,7 @@ export class DataWatch {
     this.#failingSinceMs = failingSinceMs;
   }
 
-  /** Those that have `data`. */
+  /** The groups that have `data`. */
   get groups(): readonly GroupConfig[] {
     const { config } = this.#around.state;
     return config === null ? [] : groupsWithData(config);
@@ -108,7 +108,7 @@ export class DataWatch {
     return config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
   }
 
-  /** A report has arrived, directly or not. */
+  /** Takes in an agent's report, whether it came directly or was passed on. */
   onReport({ agent, incarnation, seq, groups }: AgentReport): void {
     const { state, monoMs } = this.#around;
     for (const group of this.groups) {
@@ -158,7 +158,7 @@ export class DataWatch {
       .map(({ facts }) => facts);
   }
 
-  /** Those of a site's agents whose drain or promotion a plan waits for. */
+  /** The agents at a site whose drain or promotion a plan waits for. */
   awaited(group: GroupConfig, site: SiteId, agents: readonly string[]): readonly string[] {
     const managers = this.#managers(group, site);
     const speaker = speakerOf(managers, this.#terms.leaseMs)?.agent;
@@ -172,7 +172,7 @@ export class DataWatch {
     return "claim" in heard ? heard.claim : undefined;
   }
 
-  /** As `claimAt`, unless that agent has fallen silent. It also has a database that does not answer. */
+  /** Like `claimAt`, but undefined once the agent is silent, and defined even while its database does not answer. */
   currentClaimAt(group: GroupConfig, site: SiteId): DataClaim | undefined {
     const { leaseMs } = this.#terms;
     const speaker = speakerOf(this.#managers(group, site), leaseMs);
@@ -267,7 +267,10 @@ export class DataWatch {
     return all.some((one) => !isSameOpinion(before.get(one.target), one));
   }
 
-  /** Reports on a group are ignored while it has no `data`, so the last ones would be outdated when it returns. */
+  /**
+   * Forgets the groups that have lost their `data`. Their reports are ignored from then on, so the last ones would be
+   * outdated when `data` returns.
+   */
   #forgetRemoved(): void {
     if (this.#readings.size === 0) return;
     const ids = new Set(this.groups.map(({ id }) => id));
@@ -343,7 +346,7 @@ export class DataWatch {
     };
   }
 
-  /** For people. Undefined: the group has no `data`. */
+  /** The group's data as `status` shows it; undefined if the group has no `data`. */
   statusOf(group: GroupConfig): DataStatus | undefined {
     const evidence = this.#evidenceOn(group);
     if (evidence === null) return undefined;
@@ -378,7 +381,10 @@ function speakerOf<M extends Member>(members: readonly M[], silentMs: number): M
     .sort(({ facts: one }, { facts: other }) => rank(one) - rank(other) || other.position - one.position)[0];
 }
 
-/** The old facts without the old failure would show a primary that takes writes again. */
+/**
+ * Keeps the last facts through a brief silence, with their write failure: without it, the primary would seem to take
+ * writes again.
+ */
 function withLastAnswer(claim: DataClaim, last: DataClaim | undefined): DataClaim {
   const unwritable = claim.unwritable ?? last?.unwritable;
   return { ...claim, facts: last?.facts ?? claim.facts, ...(unwritable && { unwritable }) };
@@ -387,12 +393,12 @@ function withLastAnswer(claim: DataClaim, last: DataClaim | undefined): DataClai
 function rank({ role, member, diverged }: DataFacts): number {
   if (role === "primary") return 0;
   if (member === "spare") return 4;
-  // An operator can consent only to what the witnesses show.
+  // A server that waits for consent comes early, because an operator can consent only to what the witnesses show.
   if (diverged?.isWaiting === true) return 1;
   return member === "leader" ? 2 : 3;
 }
 
-/** Two servers that know nothing of each other. */
+/** Whether a site has several servers that do not elect a leader among themselves. */
 function areRivals(members: readonly Member[]): boolean {
   return (
     members.length > 1 && members.some(({ facts }) => facts.role !== "unknown" && facts.member === undefined)

@@ -28,7 +28,7 @@ export const LOG_FILE_BYTES = 2 ** 32;
 export interface DataConfig {
   /** How far behind a standby may be and still take over. Null: `loss: none`. */
   readonly lossBytes: number | null;
-  /** How long it may need to apply what it has received. */
+  /** How long a standby may need to apply what it has received. */
   readonly applyMs: number;
   /** Without a synchronous standby, commits wait. Absent: the primary continues alone. */
   readonly isStrict?: boolean;
@@ -36,7 +36,7 @@ export interface DataConfig {
 
 /**
  * `primary`: writable. `standby`: answers, read-only. `stopped`: has data and is certainly not writable, but does not
- * answer; so also while it starts as a standby, or is being rebuilt. `unknown`: it may be writable.
+ * answer, as while it starts as a standby or is being rebuilt. `unknown`: may be writable.
  */
 export const DATA_ROLES = ["primary", "standby", "stopped", "empty", "unknown"] as const;
 
@@ -49,28 +49,28 @@ export const MEMBER_STATES = ["leader", "spare", "leaderless"] as const;
 /** One reading of a database. Positions are bytes of log, and 0 if it does not answer. */
 export interface DataFacts {
   readonly role: (typeof DATA_ROLES)[number];
-  /** The branch of history that it writes or has received; empty if it does not answer. */
+  /** The branch of history that the database writes or has received; empty if it does not answer. */
   readonly timeline: string;
   /** The end of a primary's log, or of what a standby has received and stored. */
   readonly position: number;
-  /** The whole writes that it has stored, or fewer while it still replays them. Absent: unknown. */
+  /** The complete writes that the database has stored, or fewer while it still replays them. Absent: unknown. */
   readonly history?: DataHistory;
   /** Primary: a token that changes when clients write, but not with test writes, markers or checkpoints. */
   readonly activity?: string;
   /**
-   * Why it does not answer; why a standby could not be promoted, such as a paused replay; or why nobody knows whether a
-   * primary takes writes.
+   * Why the database does not answer; why a standby could not be promoted, such as a paused replay; or why nobody knows
+   * whether a primary takes writes.
    */
   readonly problem?: string;
-  /** Role `unknown`: it recovers from a crash, so it takes no writes now, but may at any moment. */
+  /** Role `unknown`: the database is recovering from a crash. It takes no writes now, but may at any moment. */
   readonly isRecovering?: true;
-  /** It answers, and its driver has work for an `upkeep` job. */
+  /** The database answers, and its driver has work for an `upkeep` job. */
   readonly needsUpkeep?: true;
-  /** Absent: it is the only server at its site. */
+  /** Absent: this is the only server at its site. */
   readonly member?: (typeof MEMBER_STATES)[number];
-  /** Why its kind cannot keep `loss: none`; absent: it can. */
+  /** Why this kind of database cannot keep `loss: none`; absent if it can. */
   readonly whyAsynchronous?: string;
-  /** Not writable now, but it would be if somebody started it, or its site elected it. */
+  /** The database is not writable now, but would be if somebody started it, or its site elected it. */
   readonly startsWritable?: boolean;
   /** Primary: the sites that stream from it. Absent: none. */
   readonly followers?: readonly Follower[];
@@ -92,11 +92,11 @@ export interface DataFacts {
   readonly blockingReader?: string;
   /** What a running rejoin is doing, such as "copying: 1.2 GB of 8 GB". */
   readonly progress?: string;
-  /** What the last rejoin found only here. It outlasts that rejoin and restarts, until the next promotion. */
+  /** The writes that the last rejoin found only here. The finding survives restarts, until the next promotion. */
   readonly diverged?: Diverged;
   /** Why clients could not write, if this were their primary. Absent: no reason is known. */
   readonly writeFailure?: WriteFailure;
-  /** Absent: the disks of its data and log have room, or nothing is known about them. */
+  /** Absent: the disks that hold the data and the log have room, or nothing is known about them. */
   readonly disk?: DiskProblem;
 }
 
@@ -104,7 +104,7 @@ export interface DataFacts {
 type ReportedFacts = Omit<DataFacts, "writeFailure" | "isRecovering" | "needsUpkeep">;
 
 export interface WriteFailure {
-  /** In the server's words, where it has any. */
+  /** The reason, in the server's own words if it gives any. */
   readonly why: string;
   /** The server or the file system has confirmed a storage error, so another site may do better. */
   readonly isStorage: boolean;
@@ -112,18 +112,18 @@ export interface WriteFailure {
 
 export interface DiskProblem {
   readonly why: string;
-  /** It is full, out of inodes or quota, read-only or broken. False: it is nearly full. */
+  /** The disk is full, out of inodes or quota, read-only or broken. False: it is nearly full. */
   readonly hasFailed: boolean;
 }
 
 export interface Follower {
   readonly site: SiteId;
-  /** What it has confirmed as stored. */
+  /** The position that the follower has confirmed as stored. */
   readonly position: number;
 }
 
 export interface Impostor extends Follower {
-  /** Where it connects from. */
+  /** The address that the impostor connects from. */
   readonly address: string;
 }
 
@@ -141,26 +141,26 @@ export interface Diverged {
 
 /** The source's latest reading. Agents and witnesses pass it on, so that it outlives the source (last-reading.ts). */
 export interface SourceReading {
-  /** That of the `DataSource`. */
+  /** The epoch of the `DataSource`. */
   readonly epoch: Epoch;
-  /** The agent's process, and the number of the reading in it. */
+  /** `incarnation` identifies the agent's process, and `seq` numbers that process's readings. */
   readonly incarnation: number;
   readonly seq: number;
   readonly timeline: string;
   readonly position: number;
-  /** The newest of its history. Absent: its agent is of an older release. */
+  /** The newest branches of the source's history. Absent: its agent is of an older release. */
   readonly branches?: readonly Branch[];
-  /** With `loss: none`, their positions include what impostors have confirmed. */
+  /** With `loss: none`, the followers' positions include what impostors have confirmed. */
   readonly followers: readonly Follower[];
   readonly ageMs: number;
-  /** For how long after it the source is known to have kept its lease without being read. */
+  /** How long after this reading the source is known to have kept its lease without being read. */
   readonly unreadMs: number;
 }
 
 /** The replicated record of where the data is. */
 export interface DataSource {
   readonly site: SiteId;
-  /** The epoch under which it became the source, or a later one that an accepted restore has taken. */
+  /** The epoch under which the site became the source, or a later one from an accepted restore. */
   readonly epoch: Epoch;
   /** The other sites that have every acknowledged write, because each commit waits for them. */
   readonly synced: readonly SiteId[];
@@ -169,7 +169,7 @@ export interface DataSource {
    * still waiting for its commit, so no client relies on it. Absent: none.
    */
   readonly covers?: readonly SiteId[];
-  /** That of the request that wrote this record; 0 after a restore, until the source is writable again. */
+  /** The token of the request that wrote this record; 0 after a restore, until the source is writable again. */
   readonly token: number;
 }
 
@@ -183,7 +183,7 @@ export interface Reached {
   readonly atMs: number;
   /** What an accepted restore has given up; absent once the source has resumed. */
   readonly abandons?: readonly Branch[];
-  /** The group has been out of the configuration since. */
+  /** The group was removed from the configuration after this record was written. */
   readonly wasRemoved?: true;
 }
 
@@ -191,7 +191,7 @@ export interface Reached {
 export interface Expected extends HistoryLimits {
   /** The standbys, each with the part of its confirmations that it must still have. */
   readonly confirmed: readonly Follower[];
-  /** A standby that may have more is about to report. */
+  /** A standby that may have later writes is about to report. */
   readonly isPending?: boolean;
   readonly abandons?: readonly Branch[];
 }
@@ -200,12 +200,12 @@ export const NOTHING_EXPECTED: Expected = { reached: [], elsewhere: [], lossByte
 
 /** The source's database has gone back in time. */
 export interface Behind {
-  /** The newest that it has now, so that accepting this restore covers no older one. */
+  /** The database's newest branches now, so that accepting this restore does not also accept an older one. */
   readonly branches: readonly Branch[];
   readonly why: string;
   /** A site that has the missing writes, but that no failover would go to. */
   readonly newer?: SiteId;
-  /** It is only suspected, because another site cannot be read. */
+  /** The loss is only suspected, because another site cannot be read. */
   readonly isUnproven?: true;
 }
 
@@ -226,9 +226,9 @@ export interface RejoinRequest {
 }
 
 export type DataCommand =
-  /** `branches`: those of a new source, which may be lost and restored before its first reading is heard. */
+  /** `branches`: a new source's history, in case it is lost and restored before its first reading is heard. */
   | ({ readonly kind: "synced"; readonly group: string; readonly branches?: readonly Branch[] } & SyncRequest)
-  /** Here and below, `epoch` is that of the `DataSource`. */
+  /** Here and below, `epoch` is the epoch of the `DataSource`. */
   | ({ readonly kind: "reached"; readonly group: string; readonly epoch: Epoch } & Omit<
       Reached,
       "atMs" | "abandons" | "wasRemoved"
@@ -254,17 +254,17 @@ export type DataCommand =
 /** What an agent reports about its database. */
 export interface DataClaim {
   readonly facts: ReportedFacts;
-  /** It is the source and has the ticket, or an observed primary, but has taken no writes for that long. */
+  /** The database is the source with the ticket, or an observed primary, but has taken no writes for `forMs`. */
   readonly unwritable?: WriteFailure & { readonly forMs: number };
   readonly reading?: SourceReading;
   readonly request?: SyncRequest;
   /** Why the last rejoin failed, while the database does not follow the source. */
   readonly rejoinFailure?: string;
-  /** `epoch`: that of the `DataSource`. */
+  /** Why the source stays read-only. `epoch` is the epoch of the `DataSource`. */
   readonly behind?: Pick<Behind, "branches" | "why"> & { readonly epoch: Epoch };
-  /** What it lacked when it last resumed as the source. It lasts until its next rejoin. */
+  /** The log that the database lacked when it last resumed as the source. Reported until its next rejoin. */
   readonly resumedWithout?: MissingLog;
-  /** This standby has less than the source says that it has confirmed. */
+  /** This standby has less than it confirmed, according to the source. */
   readonly disputes?: boolean;
   /** Absent: the agent is of an older release, which would ignore `data.strict`. */
   readonly knowsStrict?: boolean;
@@ -284,7 +284,7 @@ export interface DataReply {
   readonly reading?: SourceReading;
   /** Absent: there is no source, or the leader is of an older release. */
   readonly expected?: Expected;
-  /** For the agent's own site. */
+  /** An operator's last `rejoin` for the agent's own site. */
   readonly rejoin?: RejoinRequest;
 }
 
@@ -311,12 +311,12 @@ export interface SiteData {
   readonly site: SiteId;
   /** Null: no agent there has reported a database. */
   readonly facts: DataFacts | null;
-  /** The time since that report. */
+  /** The age of the report that `facts` come from. */
   readonly ageMs: number | null;
-  /** Null: unknown, or it is the source. */
+  /** Null: the lag is unknown, or this site is the source. */
   readonly behindBytes: number | null;
   readonly isSynced: boolean;
-  /** Why it could not take over; null: it could, or it is the source. */
+  /** Why the site could not take over; null if it could, or is the source. */
   readonly unfit: string | null;
   readonly rejoinFailure?: string;
 }

@@ -9,7 +9,7 @@ import { formatBytes } from "./text.js";
 
 /** A driver reports at most this many branches, the newest ones. */
 export const BRANCHES_MAX = 16;
-/** Fewer are compared, so that a branch which a driver no longer lists does not pass for a lost one. */
+/** Fewer branches are compared than reported, so that one which a driver no longer lists does not look lost. */
 const COMPARED_MAX = 4;
 
 /** The writes that one primary has made in a row, such as a timeline of PostgreSQL. */
@@ -31,7 +31,7 @@ export interface DataHistory {
   readonly branches: readonly Branch[];
   /** True: lengths are numbers of transactions. Absent: bytes. */
   readonly isCounted?: boolean;
-  /** Only from an `inspect` job: it has another write where one of the job's fingerprints was taken. */
+  /** Set only by an `inspect` job: the database has a different write where one of the job's fingerprints was taken. */
   readonly isRewritten?: boolean;
 }
 
@@ -54,7 +54,7 @@ export function shortfall(own: readonly Branch[], expected: readonly Branch[]): 
   return expected.reduce((sum, { id, length }) => sum + Math.max(0, length - (lengths.get(id) ?? 0)), 0);
 }
 
-/** Each branch once, with its greatest length and its latest fingerprint. */
+/** Merges the lists: each branch appears once, with its greatest length and its latest fingerprint. */
 export function longest(...lists: readonly (readonly Branch[])[]): readonly Branch[] {
   const merged = new Map<string, Branch>();
   for (const branch of lists.flat()) {
@@ -66,14 +66,14 @@ export function longest(...lists: readonly (readonly Branch[])[]): readonly Bran
 
 /** What the source is compared with. */
 export interface HistoryLimits {
-  /** What it is known to have had. A crash may have taken up to `lossBytes` of that. */
+  /** What the source is known to have had. A crash may have taken up to `lossBytes` of that. */
   readonly reached: readonly Branch[];
   readonly lossBytes: number;
-  /** What a move to another site would keep, so that none of it need be lost. */
+  /** The writes that a move to another site would keep. The source must have them all, whatever `lossBytes` allows. */
   readonly elsewhere: readonly Branch[];
   /** Why no history can be shown to be the newest (`doubt` is the wire name). */
   readonly doubt?: string;
-  /** Whose writes are in `elsewhere`, while no failover would go there. It only names the site, and decides nothing. */
+  /** The sites whose writes are in `elsewhere` although no failover would go there. Used only to name a site. */
   readonly later?: readonly SiteHistory[];
 }
 
@@ -82,14 +82,14 @@ export interface SiteHistory {
   readonly branches: readonly Branch[];
 }
 
-/** Undefined: the source may resume with this history. */
+/** Why the source may not resume with this history; undefined if it may. */
 export function evaluateHistory(history: DataHistory, limits: HistoryLimits): Behind | undefined {
   const [branches, why] = [newestOf(history), whyBehind(history, limits)];
   if (why !== null) return behindAnother(history, limits.later) ?? { branches, why };
   return limits.doubt === undefined ? undefined : { branches, why: limits.doubt, isUnproven: true };
 }
 
-/** Undefined: none of these sites has writes that this history lacks. */
+/** Names a site that has writes which this history lacks; undefined if there is none. */
 export function behindAnother(history: DataHistory, later: readonly SiteHistory[] = []): Behind | undefined {
   const newer = later.find(({ branches }) => shortfall(history.branches, branches) > 0)?.site;
   return newer && { branches: newestOf(history), newer, why: `site ${newer} has writes that it lacks` };

@@ -1,7 +1,7 @@
 /** Keeps the newest reading of a group's source that a process has heard of, by whichever path. */
 import type { DataSource, SourceReading } from "./data.js";
 
-/** Ages leave out the time in transit, so they order two readings only if they differ by more. Unit: ms. */
+/** Ages leave out the time in transit, so they order two readings only if they differ by more than this. Unit: ms. */
 const TRANSIT_MS = 10_000;
 
 export class LastReading {
@@ -9,7 +9,7 @@ export class LastReading {
   /** When the source was last seen read-only, and for how long it had gone unread before. */
   #readOnly = { atMonoMs: Number.NEGATIVE_INFINITY, unreadMs: 0 };
 
-  /** With its present age; undefined if none is of that source. */
+  /** The newest reading of `source`, with its present age; undefined if there is none. */
   of(source: DataSource | undefined, monoMs: number): SourceReading | undefined {
     const kept = this.#kept;
     if (kept === null || kept.reading.epoch !== source?.epoch) return undefined;
@@ -31,7 +31,10 @@ export class LastReading {
     }
   }
 
-  /** Otherwise one unanswered reading during a restart would count all the downtime as time spent writing. */
+  /**
+   * Notes that the source was not writable. Without this, one unanswered reading during a restart would count all the
+   * downtime as time spent writing.
+   */
   onReadOnly(atMonoMs: number): void {
     this.#readOnly = { atMonoMs, unreadMs: this.#kept?.reading.unreadMs ?? 0 };
   }

@@ -6,7 +6,7 @@ import type { SiteId } from "../../base/ids.js";
 import { type Branch, shortfall } from "./history.js";
 
 export interface MissingLog {
-  /** The same when the gap is found again, as it is after a restart until the witnesses have a newer record. */
+  /** Identifies the gap, which is found again after each restart until the witnesses have a newer record. */
   readonly id: string;
   readonly bytes: number;
 }
@@ -17,7 +17,7 @@ export interface ResumedCommand extends MissingLog {
   readonly site: SiteId;
 }
 
-/** Undefined: a database with the branches `own` has all of `reached`. */
+/** The part of `reached` that a database with the branches `own` lacks; undefined if it has everything. */
 export function missingLog(
   own: readonly Branch[],
   reached: readonly Branch[],

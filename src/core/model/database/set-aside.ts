@@ -24,7 +24,7 @@ export interface ComparedCommand {
   readonly site: SiteId;
   /** Absent: a former source follows again, and has set nothing aside. */
   readonly diverged?: Diverged;
-  /** It came back with all its writes, so having nothing to set aside shows that the switch lost none. */
+  /** The former source came back with all its writes, so if it sets nothing aside, the switch lost none. */
   readonly isIntact?: boolean;
 }
 

@@ -1,7 +1,7 @@
 /** Amounts of data, and of its loss, in words. */
 import { type Behind, type DataLoss, type Diverged, type Impostor, mayHaveLost } from "./data.js";
 
-/** Each is 1,024 of the one before, as in the settings of databases. */
+/** Each unit is 1,024 times the one before, as in the settings of databases. */
 export const BYTE_UNITS = ["B", "kB", "MB", "GB", "TB"] as const;
 
 export function formatBytes(bytes: number): string {
@@ -37,7 +37,7 @@ function describeEstimate({ behindBytes, unseenMs, basis }: DataLoss): string {
   return `data may be lost: the last known lag was ${formatBytes(behindBytes)}, and up to ${Math.ceil(unseenMs / 100) / 10} s of later writes were not seen`;
 }
 
-/** To append to a sentence about a switch; empty if no data has moved. */
+/** A clause on the loss, to append to a sentence about a switch; empty if no data has moved. */
 export function lossClause({ loss }: { readonly loss?: DataLoss }): string {
   return loss === undefined ? "" : `; ${describeLoss(loss)}`;
 }

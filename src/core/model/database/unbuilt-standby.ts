@@ -4,7 +4,7 @@ import type { GroupReport } from "../admin.js";
 import type { Obstacle } from "../status/readiness.js";
 import type { DataStatus } from "./data.js";
 
-/** The steps of an observed group's setup that `enable` takes by itself. `freshMs`: older reports do not count. */
+/** The copies that `enable` will make for an observed group's empty standbys. `freshMs`: older reports are ignored. */
 export function awaitedCopies(data: DataStatus | undefined, serving: SiteId, freshMs: number): Obstacle[] {
   return (data?.sites ?? [])
     .filter(

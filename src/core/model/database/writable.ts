@@ -21,7 +21,7 @@ const NO_PRIMARY = { standby: "it is read-only", stopped: "it is not running", e
  */
 export function writesOf(claim: DataClaim, epoch: Epoch): Writes {
   const { role, member } = claim.facts;
-  // Only the server that leads a site can speak for it. One that refuses the other agents looks like no leader to them.
+  // Only a site's leading server can speak for it. If it refuses the other servers' agents, they see no leader.
   if (role !== "primary" && (member === "spare" || member === "leaderless"))
     return unknown("no agent reports on the server that leads its site");
   if (claim.unwritable !== undefined) return unwritable(claim.unwritable.why);
@@ -34,7 +34,7 @@ function writesOfPrimary({ facts, verified }: DataClaim, epoch: Epoch): Writes {
   if (holdsCommits) return unwritable("its commits are held back");
   if (awaitsStandby) return unwritable("its commits wait for a standby");
   if (problem !== undefined) return unknown(problem);
-  // An agent of 0.3.0 never says that commits hang, and a later one only after a moment.
+  // An agent of 0.3.0 never reports hanging commits, and a later release does so only after a moment.
   const absent = waitsFor.find((site) => !followers.some((one) => one.site === site));
   if (absent !== undefined) return unknown(`its commits wait for site ${absent}, which is not streaming`);
   if (epoch === 0) return { state: "writable" };

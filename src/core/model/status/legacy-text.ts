@@ -114,7 +114,7 @@ export const withoutStepMessage = (endReason: string): string => endReason.repla
 
 // A witness's evidence on a target
 
-/** Removes the chance of a false alarm. */
+/** Strips the false-alarm probability from the text. */
 export const withoutOdds = (evidence: string): string => evidence.replace(/, a healthy target .*/, "");
 
 /** Removes everything that only says how long the failure has lasted. */

@@ -82,7 +82,7 @@ function reached(state: State, stamp: Stamp, group: GroupState, command: Command
   return withGroup(state, { ...group, reached: record });
 }
 
-/** The source takes an epoch, which ends all readings of its former history, and all opinions based on them. */
+/** Gives the source a new epoch, which voids all readings of its former history, and all opinions based on them. */
 function acceptRestore(
   state: State,
   stamp: Stamp,
@@ -104,19 +104,22 @@ function acceptRestore(
   return withGroup(state, after, auditEvent("note", group.id, message));
 }
 
-/** Another cluster may have let the primary write alone since, or have moved the data. */
+/** Puts the source in doubt: another cluster may since have let the primary write alone, or have moved the data. */
 export function doubtedSource({ source }: GroupState): Pick<GroupState, "source"> {
   return source === undefined
     ? {}
     : { source: { site: source.site, epoch: source.epoch, synced: [], token: 0 } };
 }
 
-/** Consent to discard, too, was given in favour of the source of that time. */
+/** Forgets the source and its record. The rejoin requests go too, because their consent applied only to that source. */
 function withoutSource({ source: _, reached: _reached, rejoins: _rejoins, ...rest }: GroupState): GroupState {
   return rest;
 }
 
-/** A removed group's databases all end up read-only, so only the source can serve again, once it has been compared. */
+/**
+ * Keeps a removed group's source, but in doubt. The group's databases all end up read-only, so only the source can
+ * serve again, once it has been compared with the others.
+ */
 export function withUnwatchedSource(group: GroupState): GroupState {
   if (group.source === undefined) return group;
   const { branches = [], followers = [], atMs = 0 } = group.reached ?? {};
@@ -124,7 +127,10 @@ export function withUnwatchedSource(group: GroupState): GroupState {
   return { ...group, ...doubtedSource(group), reached };
 }
 
-/** Without `data`, nothing keeps the record true. `config`: undefined if the group was removed. */
+/**
+ * Forgets the source of a group without `data`, because nothing would keep it true. `config`: undefined if the group
+ * was removed.
+ */
 export function withDataOf(config: GroupConfig | undefined, group: GroupState): GroupState {
   const { formerSources: _, ...rest } = withoutSource(group);
   return config?.data === undefined ? rest : group;

@@ -21,16 +21,16 @@ import { movesOf, writeMove } from "../../model/move.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { auditEvent, type Change, refused, withGroup } from "../change.js";
 
-/** For each agent of a site. More than one, because a restored host reports an earlier finding again. */
+/** Findings kept for each agent of a site. One is not enough, because a restored host reports an earlier one again. */
 const FINDINGS_KEPT = 8;
 
-/** The loss of a plan that gets the ticket now. If that is none, it says why. */
+/** The loss of a plan that gets the ticket now. If nothing is lost, `basis` says why. */
 export function withBasis(state: State, { source }: GroupState, plan: Plan, loss: DataLoss): DataLoss {
   if (logVersionOf(state) < SET_ASIDE_VERSION || mayHaveLost(loss)) return loss;
   return { ...loss, basis: hasDrained(plan, source) ? "drained" : "synced" };
 }
 
-/** To be called when the ticket's site is about to become the source. */
+/** Records the present source as a former one. Call it just before the ticket's site becomes the source. */
 export function withSourceReplaced(state: State, group: GroupState): GroupState {
   const { source, ticket, formerSources = [] } = group;
   if (logVersionOf(state) < SET_ASIDE_VERSION || source === undefined) return group;

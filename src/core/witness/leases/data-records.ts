@@ -26,9 +26,9 @@ type Context = Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed
 /** What has been seen of a former source's database since the switch of that epoch. */
 interface FormerDatabase {
   readonly epoch: Epoch;
-  /** It has been neither emptied nor copied. */
+  /** The database has been neither emptied nor replaced by a copy. */
   readonly isKept: boolean;
-  /** It has gone back in time. */
+  /** The database has gone back in time. */
   readonly isBehind: boolean;
 }
 
@@ -157,7 +157,10 @@ export class DataRecords {
   }
 }
 
-/** `activity`: null if the source is no longer read. Its last reading is then recorded at once, before it is lost. */
+/**
+ * Whether a new record is due. `activity` is null if the source is no longer read; its last reading is then recorded at
+ * once, before it is lost.
+ */
 function isDue(
   reached: Reached | undefined,
   { branches = [], followers }: SourceReading,

@@ -66,7 +66,10 @@ function validateAcceptRestore(
   return { kind: "accept_restore", group, epoch: source.epoch, branches, abandons, by, detail: why };
 }
 
-/** For `resume`. Where the log is complete, a resume allows the failover that keeps the data. */
+/**
+ * Refuses a `resume` at a source that is both behind and in doubt. If the source is not in doubt, a resume allows the
+ * failover that keeps the data.
+ */
 export function refuseOutdatedSource(state: GroupState, data: DataStatus | undefined): Refusal | null {
   const { id, source, ticket } = state;
   if (data?.behind === undefined || !isSourceInDoubt(state) || source?.site !== ticket.site) return null;

@@ -9,16 +9,19 @@ import type { DataFacts } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
 import type { WitnessContext } from "../witness-context.js";
 
-/** Enough for a package upgrade. Unit: ms. */
+/** The longest that a restart may take: enough for a package upgrade. Unit: ms. */
 const RESTART_MS = 300_000;
-/** A `resume` can overtake the report of the start. Less than an agent waits before it starts a server. Unit: ms. */
+/**
+ * How long to wait for an agent's report, because a `resume` can overtake the report of the server's start. This is
+ * shorter than the agent's own wait before it starts a server. Unit: ms.
+ */
 const REPORT_MS = 2000;
-/** For a server that has started read-only when the hold ends. Unit: ms. */
+/** Time to promote a server that is running read-only when the hold ends. Unit: ms. */
 const PROMOTION_MS = 15_000;
 /** Added to the time that the checks need to pass again. Unit: ms. */
 const SETTLE_MS = 5000;
 
-/** Times are monotonic, and all but the first say when that was last so. */
+/** One restart, in monotonic time. `sinceMs` is its start; each other time says when that condition last held. */
 interface Restart {
   readonly sinceMs: number;
   heldMs: number;
@@ -43,7 +46,7 @@ export class HeldRestarts {
     for (const group of this.#data.groups) this.isRestarting(group);
   }
 
-  /** `isFailing`: the primary's checks fail, which may be the first sign of it. */
+  /** `isFailing`: the primary's checks fail, which may be the first sign of a restart. */
   isRestarting(group: GroupConfig, isFailing = false): boolean {
     const { state, monoMs } = this.#context;
     const { mode, hold, plan, source } = lookup(state.groups, group.id) ?? {};

@@ -5,12 +5,12 @@ import { exists } from "../../../io/files.js";
 import type { Instance } from "./product.js";
 import { SetupError } from "./product.js";
 
-/** Gives `text` to the command as its input, which the shell leaves as it is. */
+/** Feeds `text` to the command as a quoted here-document, so that the shell expands nothing in it. */
 export function withInput(command: string, text: readonly string[]): string[] {
   return text.length === 0 ? [] : [`${command} <<'END'`, ...text, "END"];
 }
 
-/** The blank line is for a file whose last line has no end. */
+/** Appends `text` to the file, after a blank line in case the file does not end with a newline. */
 export function appendTo(file: string, text: readonly string[]): string[] {
   return text.length === 0 ? [] : withInput(`cat >> ${shellWord(file)}`, ["", ...text]);
 }

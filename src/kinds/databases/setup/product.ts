@@ -15,16 +15,16 @@ export class SetupError extends Error {
 /** The password of the agents' account. */
 export interface AccountPassword {
   readonly file: string;
-  /** At the serving site. `existing`: a password that the server has already. */
+  /** Makes and stores the password, at the serving site. `existing`: a password that the server already has. */
   make(existing?: string): Promise<string>;
-  /** At a standby. `isAccepted` tries the stored password at the serving site; a wrong one is not kept. */
+  /** Obtains the password, at a standby. `isAccepted` tries it at the serving site; a wrong one is not kept. */
   fetch(isAccepted: (password: string) => Promise<boolean>): Promise<string>;
 }
 
 /** How a server was started, or would be. */
 export interface Start {
   readonly unit: string | null;
-  /** Null: it is not running. */
+  /** Null: the server is not running. */
   readonly pid: number | null;
   /** The program's path, and its arguments. */
   readonly argv: readonly string[];
@@ -36,11 +36,11 @@ export interface Instance extends Pick<Start, "unit" | "pid"> {
   readonly kind: "postgresql" | "mysql" | "mariadb" | "redis" | "valkey";
   readonly name: string;
   readonly data: string;
-  /** Null: it has no configuration yet. */
+  /** Null: the server has no configuration yet. */
   readonly port: number | null;
   /** Null: the agent finds its programs without being told. */
   readonly bin: string | null;
-  /** Null: it reads the usual files. */
+  /** Null: the server reads the usual configuration files. */
   readonly config: string | null;
 }
 
@@ -56,26 +56,26 @@ export interface Task {
 }
 
 export interface Needs {
-  /** For the agent's file, besides `data`, `unit`, `bin` and `hosts`. */
+  /** Keys for the agent's file, besides `data`, `unit`, `bin` and `hosts`. */
   readonly keys: object;
   /** Shell commands for root, which add what is missing. */
   readonly lines: readonly string[];
-  /** What those do to a running server, or to its data, as a sentence. */
+  /** A sentence on what `lines` do to a running server, or to its data. */
   readonly harm?: string | undefined;
 }
 
 export interface Product {
-  /** Matches the names of its processes and units. */
+  /** Matches the names of the product's processes and units. */
   readonly names: RegExp;
   /** Servers that may have no unit, or one that systemd does not list while it is stopped. */
   installed(): Promise<readonly Start[]>;
-  /** Null: that starts no such server. */
+  /** The server that `start` describes; null if it is not one of this product. */
   locate(start: Start): Promise<Instance | null>;
-  /** Throws `SetupError` or `DatabaseError` for what no lines can repair. */
+  /** What the server still needs. Throws `SetupError` or `DatabaseError` for what shell commands cannot repair. */
   needs(task: Task): Promise<Needs>;
 }
 
-/** A mistake about which site serves must not end with the real primary moved aside. */
+/** The error for a serving site that has no primary. Going on could move the real primary's data aside. */
 export function notServing({ instance, serving, place }: Task): SetupError {
   return new SetupError(
     `site ${serving} is meant to serve, but its ${instance.name} is a standby or read-only. If another site serves, run \`pointsman leave ${place.group}\`, and add it again with that site first`,

@@ -9,7 +9,7 @@ import { quote } from "../session.js";
 
 /**
  * Commands for the primary. `client`: a command that runs SQL as an administrator.
- * `canLogIn`: the agent's own account works, and can show the others.
+ * `canLogIn`: the agent's own account works, so the other accounts' grants can be read.
  */
 export async function accountLines(
   server: Server,
@@ -42,12 +42,12 @@ export async function accountLines(
       );
   }
   if (statements.length === 0) return [];
-  // MySQL takes the password itself, and leaves it out of its logs.
+  // MySQL needs the plain password, but leaves it out of its logs.
   const read = takesHash ? [] : [`password=$(sed "s/['\\\\\\\\]/&&/g" ${shellWord(secretFile)})`];
   return [...read, `${client} <<END`, ...statements, "END"];
 }
 
-/** MariaDB's mysql_native_password. Its binary log would show the password itself. */
+/** The hash for MariaDB's mysql_native_password. A plain password would show in MariaDB's binary log. */
 function hashOf(password: string): string {
   const once = createHash("sha1").update(password).digest();
   return `*${createHash("sha1").update(once).digest("hex").toUpperCase()}`;

@@ -30,7 +30,7 @@ const INCLUDED: Readonly<Record<string, readonly string[]>> = {
   [MARIADB.name]: ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"],
   [MYSQL.name]: ["/etc/mysql/mysql.conf.d"],
 };
-/** These take effect at once, with SET GLOBAL. */
+/** The settings that SET GLOBAL changes without a restart. */
 const DYNAMIC = ["sync_binlog", "innodb_flush_log_at_trx_commit", "gtid_strict_mode", "max_connect_errors"];
 const ANY_ADDRESS = ["", "*", "0.0.0.0", "::"];
 const OWN_SCHEMAS = /^(mysql|sys|performance_schema|test|lost\+found|[#.].*)$/;
@@ -86,7 +86,7 @@ async function locate({ unit, pid, argv: [program = "", ...words] }: Start): Pro
   };
 }
 
-/** The file that is read last. */
+/** The option file that the server reads last, so that its settings win. */
 async function optionFileOf({ name, config }: Instance): Promise<string> {
   if (config !== null) return config;
   for (const folder of INCLUDED[name] ?? [])
@@ -102,7 +102,7 @@ async function atPrimary(server: Server, task: Task, file: string, signal: Abort
   if (running !== null && (await server.state(signal)).upstream !== null) throw notServing(task);
   const client = await clientOf(server, task.instance);
   const changes = await reconfigure(server, task.instance, file, {}, { running, client });
-  // After the restart, so that the binary log has them.
+  // The accounts are created after the restart, so that the binary log has them.
   const accounts = await accountLines(server, client, running !== null, signal);
   return { ...changes, lines: [...changes.lines, ...accounts] };
 }
@@ -120,7 +120,7 @@ async function atStandby(server: Server, task: Task, file: string, signal: Abort
       `site ${serving} runs version ${theirs["version"]}, but this host has ${instance.name}: install the same`,
     );
   const { server_id: id = "1" } = await server.options();
-  // Each standby takes another number.
+  // The step depends on the site, so that no two standbys choose the same `server_id`.
   const step = 1 + Object.keys(task.hosts).sort().indexOf(server.place.site);
   const own = id === theirs["server_id"] ? { server_id: `${(Number(id) + step) % 2 ** 32}` } : {};
   const running = instance.pid === null ? null : await variablesOf(server, signal);
@@ -139,7 +139,7 @@ function isDenied(error: unknown): boolean {
   return codeOf(error).startsWith("ER_ACCESS_DENIED");
 }
 
-/** Null: the agent cannot log in yet. */
+/** The running server's variables; null if the agent cannot log in yet. */
 async function variablesOf(server: Server, signal: AbortSignal): Promise<Row | null> {
   if ((await server.options())["socket"] === undefined) return null;
   return readVariables(server.sql, signal).catch((error) =>
@@ -167,7 +167,10 @@ async function clientOf(server: Server, instance: Instance): Promise<string> {
   return [...words, ...asks].map(shellWord).join(" ");
 }
 
-/** `live`: null if the server is, or will be, stopped. Until the agent can log in, the files stand for `running`. */
+/**
+ * `live`: null if the server is, or will be, stopped. Until the agent can log in, `running` is null, and the server is
+ * assumed to run with the values in its option files.
+ */
 async function reconfigure(
   server: Server,
   instance: Instance,
@@ -190,7 +193,7 @@ async function reconfigure(
   const lacksPlugin = plugin !== undefined && !options["plugin_load_add"]?.includes(plugin);
   const missing: Row = {
     ...only(await unmetOptions(server, required)),
-    // The options have `skip-name-resolve` as a negation.
+    // The parsed options hold `skip-name-resolve` as a negated `name_resolve`.
     ...further({
       ...options,
       skip_name_resolve: running?.["skip_name_resolve"] ?? (options["name_resolve"] && "ON"),
@@ -220,7 +223,10 @@ async function reconfigure(
   return { lines: [...lines, ...withInput(live.client, statements)] };
 }
 
-/** At a reboot, the unit would fill the empty directory with half a database, or with a new one. */
+/**
+ * Keeps the unit from starting on an empty data directory. At a reboot, it would otherwise create half a database
+ * there, or a new one.
+ */
 async function stayDownLines({ unit, data }: Instance): Promise<string[]> {
   const file = `/etc/systemd/system/${unit}.service.d/zz-pointsman-empty.conf`;
   if (unit === null || (await exists(file))) return [];

@@ -11,7 +11,7 @@ export interface Login {
   readonly databases: readonly string[];
 }
 
-/** Commands that let these logins pass. `text`: the file's. */
+/** Commands that make pg_hba.conf accept these logins. `text`: the file's present contents. */
 export function hbaLines(file: string, text: string, logins: readonly Login[]): string[] {
   const rules = text.split("\n").map((line) => line.replace(/#.*/, "").trim().split(/\s+/));
   const added: string[] = [];
@@ -23,13 +23,13 @@ export function hbaLines(file: string, text: string, logins: readonly Login[]): 
     added.push(`host ${missing.join()} ${user} ${address}/${isIPv6(address) ? 128 : 32} scram-sha-256`);
     isShadowed ||= methods.some((method) => method !== null && !WITH_PASSWORD.includes(method));
   }
-  // The first rule that matches decides.
+  // The first matching rule decides, so the new rules go to the top if an existing one would shadow them.
   return isShadowed
     ? added.map((line) => `sed -i --follow-symlinks ${shellWord(`1i ${line}`)} ${shellWord(file)}`)
     : appendTo(file, added);
 }
 
-/** That of the first rule that matches; null: none does. Rules with host names, groups or files do not count. */
+/** The method of the first matching rule; null if none matches. Rules with host names, groups or files are ignored. */
 function methodFor(
   rules: readonly string[][],
   user: string,

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { run } from "../../programs.js";
 import type { Server } from "../server.js";
 
-/** What the server stores (RFC 5803), so that printed SQL has no password. `like`: one whose salt is used again. */
+/**
+ * The SCRAM verifier that the server stores (RFC 5803), so that printed SQL contains no password. `like`: an existing
+ * verifier whose salt is reused.
+ */
 export function verifierOf(password: string, like = ""): string {
   const [, rounds = "4096", salt = randomBytes(16).toString("base64")] =
     /^SCRAM-SHA-256\$(\d+):(.*?)\$/.exec(like) ?? [];
@@ -20,7 +23,7 @@ export function verifierOf(password: string, like = ""): string {
   return `SCRAM-SHA-256$${rounds}:${salt}$${stored}:${key("Server Key").toString("base64")}`;
 }
 
-/** Puts it first in the owner's ~/.pgpass, where a standby still finds it once Pointsman is gone. */
+/** Puts the password at the top of the owner's ~/.pgpass, where a standby still finds it once Pointsman is gone. */
 export async function storePassword(server: Server, password: string): Promise<void> {
   const { home, prefix } = await server.owner();
   // Another instance on this host has another port, and its own password.

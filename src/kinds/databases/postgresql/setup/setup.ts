@@ -85,17 +85,18 @@ async function locate({ unit, pid, argv: [program = "", ...words], env }: Start)
   };
   const files = new Installation(configOf(instance, {}));
   const port = text === null ? null : Number(await configured(files, config, "port"));
-  // An empty directory does not say which version it is for. Elsewhere `bin` would be wrong after a major upgrade.
+  // Keep `bin` only if the agent cannot find the programs itself, as with an empty directory, which shows no version. A
+  // fixed `bin` would be wrong after a major upgrade.
   const usual = new Installation({ ...files.config, bin: null });
   const isUsual = /^\/usr\/(lib\/postgresql\/|pgsql-)\d+\/bin$/.test(bin);
   const isFound = isUsual && (await usual.program("postgres").catch(() => "")) === join(bin, "postgres");
   return { ...instance, port, bin: isFound ? null : bin };
 }
 
-/** The value with which the server would start. It needs no database. */
+/** The value of a setting with which the server would start. Reading it needs no database. */
 async function configured(files: Installation, config: string, name: string): Promise<string> {
   const options = ["-D", dirname(config), `--config-file=${config}`];
-  // Only with -C first does it leave a running server's directory alone.
+  // -C must come first, or `postgres` does not leave a running server's directory alone.
   const command = [...(await files.owner()).prefix, await files.program("postgres"), "-C", name, ...options];
   return run(`reading ${config}`, command, { timeoutMs: QUERY_MS });
 }
@@ -190,7 +191,7 @@ async function reconfigure(
     })),
   ];
   const next: Record<string, string> = { data_checksums: `${(running ?? theirs)["data_checksums"]}` };
-  // An empty value fails every requirement but two.
+  // `unmetIn({})` names every required setting but the two that an empty value satisfies.
   for (const name of new Set([
     ...unmetIn({}).map((one) => one.name),
     "wal_level",
@@ -224,7 +225,10 @@ async function reconfigure(
   return { keys: {}, lines: [...lines, ...withInput(await psqlOf(server, running), reload)] };
 }
 
-/** This host's own address is for the site that copies its configuration. The one that moves is for the test write. */
+/**
+ * Commands that open pg_hba.conf to the agents. This host's own address is included for a site that copies this
+ * configuration, and the virtual address for the test write.
+ */
 async function accessLines(server: Server, file: string): Promise<string[]> {
   return hbaLines(file, await readFile(file, "utf8"), [
     ...(await sitesAddresses(server.config.hosts)).map((address) => ({
@@ -240,7 +244,7 @@ async function accessLines(server: Server, file: string): Promise<string[]> {
   ]);
 }
 
-/** Objects that users create have numbers from 16384. */
+/** Says whether the database has data. Objects that users create have OIDs from 16384 up. */
 async function describeData(server: Server): Promise<string> {
   const script =
     "find base pg_tblspc -maxdepth 2 -regex '.*/[0-9]+' -printf '%f\\n' | awk '$1 >= 16384' | wc -l";

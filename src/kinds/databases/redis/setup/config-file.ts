@@ -12,7 +12,7 @@ const DEFAULTS: Fields = {
 };
 const INCLUDES_MAX = 8;
 
-/** What the next start would use. Of the lines for `user`, only the last is kept. */
+/** The settings that the server's next start would use. Of several `user` lines, only the last is kept. */
 export async function readSettings(file: string): Promise<Fields> {
   return { ...DEFAULTS, ...(await readLines(file, 0)) };
 }
@@ -25,7 +25,7 @@ async function readLines(file: string, depth: number): Promise<Fields> {
       /^"(.*)"$/.exec(written)?.[1]?.replace(/\\(.)/g, "$1") ?? /^'(.*)'$/.exec(written)?.[1] ?? written;
     if (name === undefined) continue;
     settings[name.toLowerCase()] = value;
-    // A pattern is not followed. The running server still shows what it sets.
+    // An `include` with wildcards is skipped. A running server still shows the settings from those files.
     if (name === "include" && depth < INCLUDES_MAX && !/[*?[]/.test(value))
       Object.assign(settings, await readLines(value, depth + 1));
   }

@@ -1,6 +1,6 @@
 /**
  * Redis and Valkey in the guided setup. The agent logs in as the default user, whose password a standby needs for the
- * clients anyway. Only where that user is closed does it get one of its own.
+ * clients anyway. It gets a user of its own only where it cannot log in as the default one.
  */
 import { createHash } from "node:crypto";
 import { readFile, readlink } from "node:fs/promises";
@@ -45,7 +45,7 @@ async function installed(): Promise<Start[]> {
   const starts: Start[] = [];
   for (const kind of KINDS)
     for (const name of await list(`/etc/${kind}`)) {
-      // Debian's template has an instance for each further file.
+      // Debian's template unit has one instance for each additional configuration file.
       const instance = new RegExp(`^${kind}-(.+)\\.conf$`).exec(name)?.[1];
       const argv = [`/usr/bin/${kind}-server`, join("/etc", kind, name)];
       if (instance !== undefined)
@@ -74,7 +74,7 @@ function serverOf({ instance: { kind, data, unit, bin, config }, hosts, place }:
   return new Server({ kind: product, data, unit, bin, config: `${config}`, hosts, ...login }, place);
 }
 
-/** Null: it refuses the login. `via`: another address of that site's server. */
+/** Reads a site's server; null if it refuses the login. `via`: another address of that server. */
 async function look(server: Server, site = server.place.site, via?: string): Promise<Seen | null> {
   const session = await server
     .connect(undefined, { ...server.address(site), ...(via && { via }) })
@@ -144,7 +144,7 @@ async function atStandby(task: Task): Promise<Needs> {
       ...login,
     );
   const { lines } = await reconfigure(server, instance, null, login);
-  // After a reboot, it would otherwise be a second primary.
+  // Seal the server as a standby, or it would start as a second primary after a reboot.
   const seal = (await readSeal(config)).isSealed
     ? []
     : [
@@ -162,7 +162,7 @@ async function atStandby(task: Task): Promise<Needs> {
   return { keys: keysOf(server), lines: [...lines, ...seal, ...aside.lines], harm: aside.harm };
 }
 
-/** Gives a standby the primary's login. Without a password, it must be as open as the primary. */
+/** Gives a standby the primary's login. If the primary has no password, the standby must be just as open. */
 async function loginLines(server: Server): Promise<string[]> {
   const { config, user, secretFile } = server.config;
   const next = await readSettings(config);
@@ -189,13 +189,13 @@ async function replicaLines({ config: { config, user, secretFile } }: Server): P
   return [...appendTo(config, [`masteruser ${user}`]), appendSecret(config, "masterauth", secretFile)];
 }
 
-/** The line does not show the secret. */
+/** A command that appends the setting. It reads the secret from its file, so the printed script does not show it. */
 function appendSecret(config: string, setting: string, secretFile: string): string {
   const quoted = `"$(sed 's/[\\"]/\\\\&/g' ${shellWord(secretFile)})"`;
   return `printf '\\n${setting} "%s"\\n' ${quoted} >> ${shellWord(config)}`;
 }
 
-/** `seen`: null if the server is, or will be, stopped. `first`: further lines for its file. */
+/** `seen`: null if the server is, or will be, stopped. `first`: commands to run before the other edits of its file. */
 async function reconfigure(
   server: Server,
   instance: Instance,
@@ -205,7 +205,7 @@ async function reconfigure(
   const { config, kind, user, secretFile } = server.config;
   const unmetIn = (settings: Fields): (readonly [string, string])[] => [
     ...unmetSettings(settings),
-    // It cannot bind a virtual address that arrives after its start.
+    // The server must listen on all addresses, because it cannot bind a virtual one that arrives after its start.
     ...(/^$|(^| )-?(\*|0\.0\.0\.0)( |$)/.test(settings["bind"] ?? "") ? [] : [["bind", "* -::*"] as const]),
   ];
   const next = await readSettings(config);
@@ -220,7 +220,7 @@ async function reconfigure(
   const live = unmetIn(seen.settings).map(
     ([name, value]) => `${client} CONFIG SET ${name} ${shellWord(value)}`,
   );
-  // A server that restarted with `appendonly yes` before that file is complete would be empty.
+  // Wait for the append-only file: a server that restarted with `appendonly yes` before it is complete would be empty.
   if (next["appendonly"] !== "yes")
     live.push(
       `while ${client} INFO persistence | grep -qE 'aof_rewrite_(in_progress|scheduled):1'; do sleep 1; done`,
