@@ -6,7 +6,7 @@ import { agentsAt } from "../../core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import type { HostPort } from "../../io/net/host-port.js";
 import { hostOf } from "../join/addresses.js";
-import { checkedAt, endpointsOf, guardedOf } from "../join/guarded.js";
+import { checkedEndpoints, endpointsOf, guardedOf } from "../join/guarded.js";
 
 /** The group that moves this name or virtual address. */
 export function groupMoving({ groups }: ClusterConfig, move: string): GroupConfig | undefined {
@@ -53,8 +53,8 @@ export function sharedPort(
         const guarded = guardedOf(one, site, {});
         return (guarded.managed ?? guarded).tcp;
       });
-      const theirs = checkedAt(other, site);
-      const shared = checkedAt(group, site).find(
+      const theirs = checkedEndpoints(other, site);
+      const shared = checkedEndpoints(group, site).find(
         ({ host, port }) =>
           fenced.includes(port) && theirs.some((one) => one.host === host && one.port === port),
       );
@@ -64,5 +64,5 @@ export function sharedPort(
 }
 
 function runsOn(group: GroupConfig, site: string, hosts: readonly string[]): boolean {
-  return checkedAt(group, siteId(site)).some(({ host }) => hosts.includes(host));
+  return checkedEndpoints(group, siteId(site)).some(({ host }) => hosts.includes(host));
 }

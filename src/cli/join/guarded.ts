@@ -35,13 +35,17 @@ export function endpointsOf(check: ProbeSpec | undefined): Endpoint[] {
 }
 
 /** Where the required checks of a site go. */
-export function checkedAt(group: GroupConfig, site: SiteId): Endpoint[] {
+export function checkedEndpoints(group: GroupConfig, site: SiteId): Endpoint[] {
   const targets = group.sites.find((at) => at.site === site)?.targets ?? [];
   return targets.filter(isRequiredOfPrimary).flatMap(({ probe }) => endpointsOf(probe));
 }
 
 export function guardedOf(group: GroupConfig, site: SiteId, wishes: Wishes): Guarded {
-  const nothing = { group: group.id, ...NO_TRAFFIC, hosts: checkedAt(group, site).map(({ host }) => host) };
+  const nothing = {
+    group: group.id,
+    ...NO_TRAFFIC,
+    hosts: checkedEndpoints(group, site).map(({ host }) => host),
+  };
   const database = databaseOf(group, wishes);
   if (hasHooks(group) || (group.data !== undefined && database === undefined)) return nothing;
   const traffic = trafficOf(group, site, wishes);
@@ -63,7 +67,7 @@ function hasHooks({ fence, data }: GroupConfig): boolean {
 function databaseOf(group: GroupConfig, { serving }: Wishes): Managed["database"] {
   const { data, sites } = group;
   const hosts = sites.flatMap(({ site }) => {
-    const [server, ...others] = checkedAt(group, site);
+    const [server, ...others] = checkedEndpoints(group, site);
     const isSingle = server !== undefined && others.length === 0 && agentsAt(group, site).length === 1;
     return isSingle ? [[site, formatHostPort(server)] as const] : [];
   });
@@ -85,7 +89,7 @@ function trafficOf(group: GroupConfig, site: SiteId, { virtualAddress, ports }: 
   // A standby's database is read-only, and replication needs its port.
   if (group.data !== undefined) return NO_TRAFFIC;
   const isDirect = group.sites.some(({ records }) => records.length > 0);
-  const used = [...checkedAt(group, site), ...(isDirect ? clients : [])].filter(
+  const used = [...checkedEndpoints(group, site), ...(isDirect ? clients : [])].filter(
     ({ port }) => port !== SSH_PORT,
   );
   const portsOf = (all: typeof used): number[] => [...new Set(all.map(({ port }) => port))];
