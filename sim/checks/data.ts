@@ -107,6 +107,12 @@ class DataCheck {
     return this.#hosts.databases(this.#id);
   }
 
+  /** A leaving primary then waits for nobody, and no plan can use the synced sites any more (L1 and L2). */
+  get #haveStandbysLeft(): boolean {
+    const leave = this.#group?.leave;
+    return leave?.standbys.every((agent) => leave.done.includes(agent) || leave.off.includes(agent)) === true;
+  }
+
   #fail(name: string, what: string): never {
     throw new Violation(`S12 ${name}`, `${this.#id}: ${what}`);
   }
@@ -131,7 +137,7 @@ class DataCheck {
     const source = this.#group?.source?.site ?? site;
     const isByHand = database.leftMs === Number.POSITIVE_INFINITY || this.#wasRemoved;
     if (this.#isLogBroken || (source !== site && isByHand)) return;
-    if (this.#isStrict && this.#hasWaited && database.waitsFor.length === 0)
+    if (this.#isStrict && this.#hasWaited && !this.#haveStandbysLeft && database.waitsFor.length === 0)
       this.#fail("StrictNeedsStandby", `${site} acknowledges a write that no other site has`);
     this.#checkResumed(database);
     if (this.#group?.source !== undefined && !database.has(this.#acknowledged.at(-1)))
@@ -162,7 +168,7 @@ class DataCheck {
 
   #checkSynced(): void {
     const { site, synced = [] } = this.#group?.source ?? {};
-    this.#checkVouched([site, ...synced]);
+    this.#checkVouched([site, ...(this.#haveStandbysLeft ? [] : synced)]);
   }
 
   /** A database that is being rebuilt cannot be promoted, whatever the log says. */

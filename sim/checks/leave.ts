@@ -1,7 +1,7 @@
 /**
  * A leave keeps its order (src/core/model/agents/leave.ts): no plan starts once it has begun, a primary is freed only
  * while it serves and after every standby has left for good or was declared off, and an agent does nothing more for a
- * group that it has let go of. one-primary.ts counts a freed primary as serving.
+ * group that it has let go of, except to release its database. one-primary.ts counts a freed primary as serving.
  */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { Host } from "../hosts/host.js";
@@ -56,17 +56,32 @@ export function watchLeave(world: World, hosts: Hosts): void {
       throw new Violation(ORDER, `${host.agent} is freed, and ${standby.agent} has not left ${group}`);
   };
 
+  const checkReleased = (host: Host, group: string): void => {
+    const jobs = host.databases.get(group);
+    if (jobs !== undefined && !jobs.isReleased)
+      throw new Violation(
+        NO_GAP,
+        `${host.agent} completes its departure before it has released its database`,
+      );
+  };
+
   const letGo = new Map<Host, Set<string>>();
   const onEffect = (host: Host, effect: AgentEffect): void => {
     const group = effect.kind === "hook" ? effect.hook.group : "group" in effect ? effect.group : null;
     if (group === null) return;
     if (effect.kind !== "leave") {
+      // A primary's departure includes checking, promoting and releasing its database.
+      const isForDatabase = effect.kind === "data_job" || effect.kind === "data_deadline";
+      const record = host.departures.records.get(group);
+      if (isForDatabase && record?.role !== "standby" && record?.isDone !== true) return;
       if (letGo.get(host)?.has(group) || host.departures.records.has(group))
         throw new Violation(NO_GAP, `${host.agent} has let go of ${group}, and orders ${effect.kind}`);
       return;
     }
-    if (effect.together.some((one) => one.group === group && one.role === "primary"))
+    if (effect.together.some((one) => one.group === group && one.role === "primary")) {
       checkFreeing(host, group);
+      if (effect.pendingDatabase === undefined) checkReleased(host, group);
+    }
     letGo.set(host, (letGo.get(host) ?? new Set<string>()).add(group));
   };
   const { onStep } = hosts;

@@ -29,6 +29,8 @@ export class DatabaseJobs {
   readonly faults = new Map<DataJob["kind"], JobFault>();
   /** A running job is rewinding or copying. */
   isRebuilding = false;
+  /** The last job that took effect was a `release`. */
+  isReleased = false;
   /** The running job, and any `stop` that waits for it. */
   #runs: Run[] = [];
 
@@ -104,6 +106,7 @@ export class DatabaseJobs {
     yield pauseMs();
     if (fault === "fails") return "its tool failed";
     const failure = yield* this.work(job);
+    this.isReleased = job.kind === "release" && failure === null;
     yield pauseMs();
     if (fault === "unseen") return "its tool timed out";
     if (job.kind === "stop") this.database.leftMs = Number.NEGATIVE_INFINITY;

@@ -2,7 +2,8 @@
  * What a host does when a group leaves (src/agent/leave). A primary loses its time limits at once; the record reaches
  * the disk a little later, and the rest takes longer still. The process may end at any point.
  */
-import type { DepartureReport, LeaveRole } from "../../src/core/model/agents/leave.js";
+import type { AgentEffect, RecordedDeparture } from "../../src/core/agent/contract.js";
+import type { LeaveRole } from "../../src/core/model/agents/leave.js";
 import type { Dice } from "../dice.js";
 import type { Host } from "./host.js";
 
@@ -11,7 +12,7 @@ type After = (ms: number, work: () => void) => void;
 
 export class Departures {
   /** On the disk, by group. */
-  readonly records = new Map<string, DepartureReport>();
+  readonly records = new Map<string, RecordedDeparture>();
   /** Every attempt fails after it has written its record. */
   isFailing = false;
   /** The groups whose leftovers have been removed. */
@@ -27,14 +28,25 @@ export class Departures {
   /** Called when a process starts. */
   resume(): void {
     const host = this.#host;
-    for (const { group, role } of this.records.values()) this.#free(group, role);
+    for (const { group, role, isDone } of this.records.values()) {
+      this.#free(group, role);
+      // Only a complete departure has enabled the database's unit.
+      if (role === "primary" && isDone) host.databases.get(group)?.database.start();
+    }
     host.groups = host.groups.filter((group) => this.records.get(group)?.isDone !== true);
   }
 
-  release(group: string, role: LeaveRole, after: After, done: (failure: string | null) => void): void {
+  release(
+    { group, pendingDatabase }: Extract<AgentEffect, { kind: "leave" }>,
+    role: LeaveRole,
+    after: After,
+    done: (failure: string | null) => void,
+  ): void {
     this.#free(group, role);
     after(this.#dice.spread(1, 100), () => {
-      this.records.set(group, { group, role, isDone: false });
+      const baseline = pendingDatabase?.baseline ?? this.records.get(group)?.baseline;
+      this.records.set(group, { group, role, isDone: false, ...(baseline && { baseline }) });
+      if (pendingDatabase !== undefined) return done(null);
       after(this.#dice.spread(1, 1500), () => {
         if (this.isFailing) return done("systemctl failed");
         this.records.set(group, { group, role, isDone: true });
@@ -79,14 +91,10 @@ export class Departures {
   }
 
   #free(group: string, role: LeaveRole): void {
-    const { gates, services, databases } = this.#host;
-    const [gate, database] = [gates.get(group), databases.get(group)?.database];
+    const { gates, services } = this.#host;
+    const gate = gates.get(group);
     if (role !== "primary" || gate === undefined) return;
     gate.isFreed = true;
     services.get(group)?.setDeadline(Number.POSITIVE_INFINITY);
-    if (database === undefined) return;
-    database.leftMs = Number.POSITIVE_INFINITY;
-    database.startsWritable = true;
-    database.start();
   }
 }

@@ -613,10 +613,11 @@ export class Host {
     }
   }
 
-  #leave(incarnation: number, { op, group, together }: Extract<AgentEffect, { kind: "leave" }>): void {
+  #leave(incarnation: number, effect: Extract<AgentEffect, { kind: "leave" }>): void {
+    const { op, group, together } = effect;
     for (const { role } of together.filter((one) => one.group === group))
       this.departures.release(
-        group,
+        effect,
         role,
         (ms, work) => this.#after(incarnation, ms, work),
         (failure) => this.#input(incarnation, { kind: "performed", op, failure }),

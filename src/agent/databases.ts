@@ -10,7 +10,7 @@ import type { HostFault } from "../core/model/status/readiness.js";
 import { abortAfter } from "../io/deadline.js";
 import { replaceFile } from "../io/files.js";
 import type { Log } from "../io/log/log.js";
-import { done, failed } from "../io/outcome.js";
+import { failed } from "../io/outcome.js";
 import type { Database, JobOutcome } from "../kinds/databases/contract.js";
 import { diskWarnings } from "../kinds/databases/disks.js";
 import type { DatabaseConfig } from "../kinds/databases/drivers.js";
@@ -19,14 +19,13 @@ import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
 import { WriteWatch } from "./database-writes.js";
 import { hasTimeLeft } from "./host/service-deadline.js";
-import type { LeaveRole } from "./leave/contract.js";
 
 const READ_EVERY_MS = 200;
 /** A job that keeps ending in the same way is logged once in this time. Unit: ms. */
 const REPEAT_MS = 60_000;
 /** With a group's name, a file in the data directory: that database has had a deadline or a job. */
 const MARK = "managed-";
-/** The limit for each job of a departure, which may include crash recovery. Unit: ms. */
+/** The limit for the job of a standby's departure. Unit: ms. */
 const RELEASE_MS = 600_000;
 
 export interface JobResult {
@@ -85,8 +84,6 @@ export class HostedDatabase {
   #lastJob: Promise<unknown> = Promise.resolve();
   #stopping = new AbortController();
   #jobsEnded = 0;
-  /** The group is leaving, so the core's deadlines and jobs are ignored. */
-  #isLetGo = false;
   /** When each recent line was logged. */
   readonly #logged = new Map<string, number>();
 
@@ -110,11 +107,10 @@ export class HostedDatabase {
   }
 
   setDeadline(untilMonoMs: number): void {
-    if (this.#isLetGo) return;
     this.#untilMonoMs = untilMonoMs;
     this.#unguarded = faultOf(
       untilMonoMs === Number.POSITIVE_INFINITY
-        ? this.#leaveAlone()
+        ? this.leaveAlone()
         : Promise.all([this.#guard.set(untilMonoMs, this.database.stopCommand), this.#mark()]),
     );
   }
@@ -130,49 +126,26 @@ export class HostedDatabase {
     }
   }
 
-  /** Jobs never overlap: a `stop` cancels the others, and waits for their end. Never rejects. */
-  async run(job: DataJob, signal: AbortSignal): Promise<JobResult> {
-    if (!this.#isLetGo) return this.#run(job, signal);
-    // An immediate answer would let the core ask again without a pause.
-    await sleep(READ_EVERY_MS);
-    return { outcome: done("the group is leaving"), facts: await this.#read() };
-  }
-
-  /** The first step of `pointsman leave`. */
-  letGo(): void {
-    this.#isLetGo = true;
-  }
-
-  /** After `letGo`: gives the server this role for good. Rejects with the reason. */
-  async release(role: LeaveRole): Promise<void> {
-    const must = async (job: DataJob): Promise<DataFacts> => {
-      const { outcome, facts } = await this.#run(job, abortAfter(RELEASE_MS));
-      if (outcome.kind !== "done") throw new Error(`database: ${outcome.message}`);
-      return facts;
-    };
-    // The drivers test the deadline before they allow writes, and a guard that is about to start reads it too.
-    if (role === "primary") this.#guard.deadline.write(Number.POSITIVE_INFINITY);
+  /** The database's part of `pointsman leave` at a standby: it stays read-only for good. Rejects with the reason. */
+  async leaveAsStandby(): Promise<void> {
     this.#cancelJobs();
     await Promise.all([this.#lastJob, this.#unguarded]);
-    const facts = await this.#read();
-    if (role === "primary") {
-      this.#untilMonoMs = Number.POSITIVE_INFINITY;
-      this.#unguarded = Promise.resolve(null);
-      if (facts.role !== "primary" && facts.member !== "spare") {
-        if (facts.following !== undefined)
-          throw new Error(`the database is a standby of site ${facts.following}`);
-        // The lease has lapsed, or the host has rebooted, since the departure began.
-        await must({ kind: "promote", holdCommits: false });
-      }
-      await must({ kind: "release" });
-    } else if (role === "standby") {
-      // Any other server stays as a fence leaves it: released, Patroni would promote one that follows nobody.
-      const isFollowing = facts.role === "standby" && facts.following !== undefined;
-      const after = await must(isFollowing ? { kind: "release" } : { kind: "stop", graceMs: 1000 });
-      if (after.role === "primary" || after.startsWritable)
-        throw new Error("the database would start writable at this standby: see `pointsman agent check`");
-    }
-    await this.#leaveAlone();
+    const { role, following } = await this.#read();
+    // Keep a server that follows nobody fenced; otherwise Patroni would promote it.
+    const isFollowing = role === "standby" && following !== undefined;
+    const job: DataJob = isFollowing ? { kind: "release" } : { kind: "stop", graceMs: 1000 };
+    const { outcome, facts } = await this.run(job, abortAfter(RELEASE_MS));
+    if (outcome.kind !== "done") throw new Error(`database: ${outcome.message}`);
+    if (facts.role === "primary" || facts.startsWritable)
+      throw new Error("the database would start writable at this standby: see `pointsman agent check`");
+  }
+
+  /** Ends the deadline, and forgets that the database was managed. */
+  async leaveAlone(): Promise<void> {
+    this.#guard.dismiss();
+    await this.#marking;
+    this.#marking = null;
+    rmSync(this.#markFile, { force: true });
   }
 
   #cancelJobs(): void {
@@ -180,7 +153,8 @@ export class HostedDatabase {
     this.#stopping = new AbortController();
   }
 
-  #run(job: DataJob, signal: AbortSignal): Promise<JobResult> {
+  /** Jobs never overlap: a `stop` cancels the others, and waits for their end. Never rejects. */
+  run(job: DataJob, signal: AbortSignal): Promise<JobResult> {
     if (job.kind === "stop") this.#cancelJobs();
     const either = AbortSignal.any([signal, this.#stopping.signal]);
     const result = this.#lastJob.then(async () => {
@@ -251,13 +225,6 @@ export class HostedDatabase {
       throw thrown;
     });
     return this.#marking;
-  }
-
-  async #leaveAlone(): Promise<void> {
-    this.#guard.dismiss();
-    await this.#marking;
-    this.#marking = null;
-    rmSync(this.#markFile, { force: true });
   }
 
   #tell(level: "info" | "warn", line: string, fields: object = {}): void {

@@ -244,7 +244,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     watches,
     services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
-  const left = [...leftGroups(config)].map(([group, { role, isDone }]) => ({ group, role, isDone }));
+  const left = [...leftGroups(config)].map(([group, record]) => ({ group, ...record }));
   const departures = new Departures(config, host, databases, log);
   let lastReport: AgentReport | undefined;
   let durable = epochs.memory;

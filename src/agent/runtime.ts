@@ -146,7 +146,7 @@ export class AgentRuntime {
         return this.#carryOut(effect.op, world.host.runServices(effect));
       case "leave":
         assert(world.departures !== undefined, "an order to leave on a host that cannot");
-        return this.#carryOut(effect.op, world.departures.release(effect.group, effect.together));
+        return this.#carryOut(effect.op, world.departures.release(effect));
       case "finish_leave":
         return this.#carryOut(effect.op, world.departures?.finish() ?? Promise.resolve(null));
       case "persist":

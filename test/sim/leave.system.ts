@@ -4,6 +4,7 @@ import { watchBypass } from "../../sim/checks/bypass.js";
 import { Dice } from "../../sim/dice.js";
 import type { ClusterShape } from "../../sim/document.js";
 import { beforeEnabling } from "../../sim/enable-rounds.js";
+import { backUp } from "../../sim/faults/data.js";
 import { Violation } from "../../sim/violation.js";
 import { afterRenaming, FIRST_WORD_MS } from "../../src/core/agent/bypass.js";
 import type { Memory } from "../../src/core/agent/contract.js";
@@ -12,6 +13,7 @@ import type { AdminRequest } from "../../src/core/model/admin.js";
 import { awaitedAgents } from "../../src/core/model/agents/leave.js";
 import type { State } from "../../src/core/model/state.js";
 import { newConfigRefusal } from "../../src/core/state-machine/apply-config.js";
+import { DataScene, LOSS } from "./data-fixture.js";
 import { type Edit, LEASE_MS, Scene, scenario } from "./failsafe-fixture.js";
 
 const withoutShop: Edit = (config) => ({
@@ -213,6 +215,83 @@ scenario("a primary's agent that is killed in the middle of its part leaves no g
   scene.serves("a");
   departures.isFailing = false;
   untilFinished(scene);
+});
+
+/** Cuts the primary's power once its departure is on the disk. `isReleased`: its database is released by then. */
+function interrupt(scene: DataScene, isReleased: boolean): void {
+  const host = scene.host("a-1");
+  host.departures.isFailing = true;
+  if (!isReleased) scene.jobs("a").faults.set("release", "fails");
+  scene.insist(request(scene));
+  const hasBegun = () => host.departures.records.size > 0 && scene.jobs("a").isReleased === isReleased;
+  scene.until("the primary has begun", hasBegun);
+  scene.world.run(200);
+  host.powerOff();
+  host.departures.isFailing = false;
+  scene.jobs("a").faults.clear();
+}
+
+function untilReleased(scene: DataScene): void {
+  const { records } = scene.host("a-1").departures;
+  if (!scene.world.runUntil(() => records.get("shop")?.isDone === true, 10 * LEASE_MS))
+    throw new Violation("S4 LeaveLeavesNoGap", "the primary's departure does not end");
+  assert.deepEqual([scene.at("a").state, scene.at("a").startsWritable], ["primary", true]);
+}
+
+function staysReadOnly(scene: DataScene): void {
+  if (scene.world.runUntil(() => scene.at("a").state === "primary", 8000))
+    throw new Violation("S12 NeverGoesBack", "a leave has promoted an older copy");
+}
+
+for (const loss of ["none", LOSS] as const)
+  for (const isReleased of [false, true]) {
+    const when = `loss ${loss}, ${isReleased ? "after" : "before"} the release`;
+
+    scenario(`L3: a database resumes after a reboot in mid-leave, without witnesses: ${when}`, (seed) => {
+      const scene = new DataScene(seed, loss).settlesAt("a");
+      interrupt(scene, isReleased);
+      const startWitnesses = scene.stopWitnesses();
+      scene.host("a-1").start();
+      untilReleased(scene);
+      startWitnesses();
+      untilFinished(scene);
+    });
+
+    scenario(`L3: an older copy stays read-only in mid-leave, until it is accepted: ${when}`, (seed) => {
+      const scene = new DataScene(seed, loss).settlesAt("a");
+      const restore = backUp(scene.host("a-1"), scene.at("a"), false);
+      scene.world.run(5000);
+      interrupt(scene, isReleased);
+      restore();
+      scene.at("a").startsWritable = false;
+      const startWitnesses = scene.stopWitnesses();
+      scene.host("a-1").start();
+      staysReadOnly(scene);
+      startWitnesses();
+      staysReadOnly(scene);
+      const answer = scene.ask({ kind: "status", linearizable: false });
+      assert.ok(answer.kind === "status");
+      assert.match(
+        `${answer.status.groups[0]?.readiness?.obstacles[0]?.message}`,
+        /gone back in time.*--accept-restore/,
+      );
+      scene.insist({ kind: "rejoin", group: "shop", site: siteId("a"), acceptRestore: true, by: "ann" });
+      untilReleased(scene);
+      untilFinished(scene);
+    });
+  }
+
+scenario("L3: a database that crashes while its departure keeps failing is promoted again", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const { departures } = scene.host("a-1");
+  departures.isFailing = true;
+  scene.insist(request(scene));
+  scene.until("the database is released", () => scene.jobs("a").isReleased);
+  scene.at("a").kill();
+  if (!scene.world.runUntil(() => scene.at("a").state === "primary", 10 * LEASE_MS))
+    throw new Violation("S4 LeaveLeavesNoGap", "the database stays down");
+  departures.isFailing = false;
+  untilReleased(scene);
 });
 
 scenario("a standby that has been off since the group was observed shuts its gate", (seed) => {

@@ -27,7 +27,7 @@ export function describeDatabase(leaving: Leaving, resources: GroupResources): P
         : [`this database is not replicating: ${facts.problem ?? "it follows no other site"}`];
       return joinPlans([{ steps: [step], warnings }, own]);
     }
-    // An interrupted departure makes it writable again itself.
+    // The agent promotes the database of an interrupted departure again by itself.
     const isFit = facts.role === "primary" || facts.member === "spare" || leftGroups(config).has(group);
     return joinPlans([
       {

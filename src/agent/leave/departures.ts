@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { mayStartBypassed } from "../../core/agent/bypass.js";
-import type { Memory } from "../../core/agent/contract.js";
+import type { AgentEffect, Memory } from "../../core/agent/contract.js";
 import type { AgentReport } from "../../core/model/agents/agent.js";
 import { lookup } from "../../core/model/group.js";
 import { withDeadline } from "../../io/deadline.js";
@@ -37,6 +37,8 @@ import {
 const RECORD_MS = 300;
 /** The pause after a failed attempt to take shut ports over. Unit: ms. */
 const RECLAIM_MS = 3000;
+
+type LeaveEffect = Omit<Extract<AgentEffect, { kind: "leave" }>, "kind" | "op">;
 
 export class Departures {
   readonly #config: AgentConfig;
@@ -77,12 +79,14 @@ export class Departures {
         `${group}: an earlier leave keeps ${portsText(own)} shut, until the group has a primary`,
       );
     }
-    for (const [group, { role, isDone, remark }] of leftGroups(config)) {
+    for (const [group, { role, isDone, remark, baseline }] of leftGroups(config)) {
       if (remark !== undefined) this.#remarks.set(group, remark);
       if (isDone) continue;
-      this.#letGo(group);
+      host.letGo(group);
       // A standby is safe as it is, and its release depends on what else leaves.
-      if (role !== "standby") void this.release(group, [{ group, role }]);
+      if (role === "standby") continue;
+      const pending = role === "primary" && databases.has(group) && { pendingDatabase: { baseline } };
+      void this.release({ group, together: [{ group, role }], ...pending });
     }
   }
 
@@ -99,13 +103,15 @@ export class Departures {
     }
   }
 
-  /** From this call on, the core's effects for the group are ignored. Null: it is done, and on the disk. */
-  release(group: string, together: readonly Departure[]): Promise<string | null> {
+  /**
+   * The core's `leave` effect. From this call on, the gate and the services ignore the core. Null: it has succeeded.
+   */
+  release({ group, together, pendingDatabase }: LeaveEffect): Promise<string | null> {
     const running =
       this.#running.get(group) ??
-      this.#attempt(`${group} has not left yet`, () => this.#release(this.#leaving(group, together))).finally(
-        () => this.#running.delete(group),
-      );
+      this.#attempt(`${group} has not left yet`, () =>
+        this.#release(this.#leaving(group, together), pendingDatabase),
+      ).finally(() => this.#running.delete(group));
     this.#running.set(group, running);
     return running;
   }
@@ -183,24 +189,27 @@ export class Departures {
     );
   }
 
-  async #release(leaving: Leaving): Promise<void> {
+  async #release(leaving: Leaving, pendingDatabase: LeaveEffect["pendingDatabase"]): Promise<void> {
     const { group, role, config } = leaving;
     const known = leftGroups(config).get(group);
     if (known !== undefined && known.role !== role && (known.isDone || known.role === "standby"))
       throw new Error(`this host has already left ${group} as ${known.role}, not as ${role}`);
     if (!groupsOf(this.#config).includes(group)) return;
     if (known?.isDone !== true) {
-      this.#letGo(group);
+      this.#host.letGo(group);
       const database = this.#databases.get(group);
-      const recorded = recordLeft(config, group, { role, isDone: false });
+      const baseline = pendingDatabase?.baseline ?? known?.baseline;
+      const recorded = recordLeft(config, group, { role, isDone: false, ...(baseline && { baseline }) });
       // The record comes first, but a slow or full disk must not let the lease run out.
       await withDeadline(Promise.allSettled([recorded]), RECORD_MS, null);
       const results = await Promise.allSettled([
         this.#host.release(group, role),
-        database?.release(role),
+        role === "standby" && database?.leaveAsStandby(),
         recorded,
       ]);
       for (const result of results) if (result.status === "rejected") throw result.reason;
+      if (pendingDatabase !== undefined) return;
+      await database?.leaveAlone();
       const remark = (await asRoot("release", leaving)).join("; ");
       await recordLeft(config, group, { role, isDone: true, ...(remark !== "" && { remark }) });
       forgetFound(config, group);
@@ -211,11 +220,6 @@ export class Departures {
       this.#log.info({ event: "left", group }, `${group}: this host has left Pointsman's hands as ${role}`);
     }
     await this.#host.removeGate(group);
-  }
-
-  #letGo(group: string): void {
-    this.#host.letGo(group);
-    this.#databases.get(group)?.letGo();
   }
 
   #leaving(group: string, together: readonly Departure[]): Leaving {

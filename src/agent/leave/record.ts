@@ -7,6 +7,7 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { AgentConfig } from "../../config/agent-file.js";
+import { isLeaveBaseline, type LeaveBaseline } from "../../core/agent/database/leave.js";
 import { replaceFile } from "../../io/files.js";
 import { forgetEpochs } from "../epoch-file.js";
 import { groupsOf, type LeaveRole } from "./contract.js";
@@ -23,6 +24,8 @@ export interface LeftGroup {
   readonly isDone: boolean;
   /** What stays on this host, in the operator's words. */
   readonly remark?: string;
+  /** Until a primary's departure is done: what its database must have. */
+  readonly baseline?: LeaveBaseline;
 }
 
 type Owner = Pick<AgentConfig, "cluster" | "agent" | "dataDir">;
@@ -37,9 +40,15 @@ export function leftGroups({ cluster, dataDir }: Owner): ReadonlyMap<string, Lef
         role,
         isDone,
         remark,
+        baseline,
       } = JSON.parse(readFileSync(join(dataDir, LEFT + group), "utf8"));
       if (its === cluster && ["primary", "standby", "observed"].includes(role))
-        left.set(group, { role, isDone: isDone === true, ...(typeof remark === "string" && { remark }) });
+        left.set(group, {
+          role,
+          isDone: isDone === true,
+          ...(typeof remark === "string" && { remark }),
+          ...(isLeaveBaseline(baseline) && { baseline }),
+        });
     } catch {
       // See above.
     }

@@ -214,9 +214,9 @@ export class Agent {
           if (orders.onHooked(input.run, input.outcome)) this.#context.isReportDue = true;
         return;
       case "data_read":
-        return this.#groups.find(({ id }) => id === input.group)?.database?.onRead(input.facts, monoMs);
+        return this.#databaseOf(input.group)?.onRead(input.facts, monoMs);
       case "data_done":
-        for (const { database } of this.#groups)
+        for (const { database } of [...this.#groups, ...this.#departed])
           database?.onDone(input.run, input.outcome, input.facts, monoMs);
         return;
       case "found":
@@ -240,6 +240,11 @@ export class Agent {
     }
   }
 
+  #databaseOf(group: string): Database | undefined {
+    const isIt = ({ id }: HeldGroup): boolean => id === group;
+    return (this.#groups.find(isIt) ?? this.#departed.find(isIt))?.database;
+  }
+
   /** Adopts the open gates, closes all others, and continues from the predecessor's handover state. */
   #onRestored(restored: Restored): void {
     const { monoMs, openGates = {}, note } = restored;
@@ -252,9 +257,12 @@ export class Agent {
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
     const all = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
     this.#exchange = new PromiseExchange(this.#options, this.#context, all, monoMs);
-    this.#leaving.restore(restored.left ?? []);
+    const left = restored.left ?? [];
+    this.#leaving.restore(left);
     this.#groups = all.filter(({ id }) => !this.#leaving.has(id));
     this.#departed = all.filter(({ id }) => this.#leaving.has(id));
+    for (const { group, role, isDone, baseline } of left)
+      if (role === "primary" && !isDone) this.#databaseOf(group)?.beginLeave(monoMs, baseline);
     for (const group of this.#groups) {
       const opening = lookup(openGates, group.id);
       const { own } = group.memory;
@@ -310,9 +318,11 @@ export class Agent {
       const groupReply = replies.get(group.id);
       if (groupReply !== undefined) this.#onGroupReply(group, this.#placed(group, groupReply));
     }
-    for (const { id, promises } of this.#departed) {
+    for (const { id, promises, database } of this.#departed) {
       const groupReply = replies.get(id);
-      if (groupReply !== undefined) promises.onReply(groupReply, this.#monoMs);
+      if (groupReply === undefined) continue;
+      promises.onReply(groupReply, this.#monoMs);
+      database?.onReply(groupReply, this.#monoMs);
     }
     this.#exchange.onReplies(reply.groups, this.#monoMs);
     this.#leaving.onReplies(reply.groups);
@@ -434,6 +444,7 @@ export class Agent {
       group.gate.close("the group leaves, and stays at another site");
     if (!isReadyToLeave(group, order, this.#monoMs)) return false;
     group.gate.abandon();
+    if (order.role === "primary") group.database?.beginLeave(this.#monoMs);
     this.#groups = this.#groups.filter((one) => one !== group);
     this.#departed = [...this.#departed, group];
     return true;
@@ -481,7 +492,12 @@ export class Agent {
     for (const { gaps } of this.#groups) gaps.update(monoMs, terms.leaseMs);
     if (this.#stoppingUntilMonoMs !== null) return this.#stop(this.#stoppingUntilMonoMs);
     if (this.#handingOverUntilMonoMs === null)
-      this.#leaving.update(monoMs, this.#groups, (id, order) => this.#letGo(id, order));
+      this.#leaving.update(
+        monoMs,
+        this.#groups,
+        (id, order) => this.#letGo(id, order),
+        (id) => this.#databaseOf(id),
+      );
     for (const group of this.#groups) {
       this.#forget(group);
       this.#noteBypass(group);
@@ -620,10 +636,22 @@ export class Agent {
   }
 
   /** It releases nothing, so that no fence can end. */
-  #departedClaim({ id, memory: { seen } }: HeldGroup): AgentGroupReport {
-    const trouble = this.#leaving.troubleOf(id);
+  #departedClaim({ id, memory: { seen }, database }: HeldGroup): AgentGroupReport {
+    const trouble = database?.leaveTrouble ?? this.#leaving.troubleOf(id);
+    // An operator can accept only a restore that the witnesses know of.
+    const data = database?.leave?.isReleased === false && database.claim(this.#monoMs);
     const ungated = this.#leaving.isUngated(id) && { ungated: true };
-    return { group: id, seen, renew: null, serving: null, released: NONE, trouble, outcomes: [], ...ungated };
+    return {
+      group: id,
+      seen,
+      renew: null,
+      serving: null,
+      released: NONE,
+      trouble,
+      outcomes: [],
+      ...ungated,
+      ...data,
+    };
   }
 
   #handOver(untilMonoMs: number): void {

@@ -22,6 +22,7 @@ import type { DataFacts } from "../model/database/data.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
 import type { HostFault } from "../model/status/readiness.js";
 import type { DataJob } from "./database/job.js";
+import type { LeaveBaseline } from "./database/leave.js";
 import type { HandoverState } from "./handover-state.js";
 
 /** One of a gate's two slots. */
@@ -51,6 +52,10 @@ export interface GroupMemory {
   readonly peers?: readonly PeerAgent[];
 }
 
+export interface RecordedDeparture extends DepartureReport {
+  readonly baseline?: LeaveBaseline;
+}
+
 export type AgentInput =
   /**
    * First input of an incarnation, once no earlier process can change the gate any more. `memory`: the data that the
@@ -69,7 +74,7 @@ export type AgentInput =
       readonly observed?: readonly string[];
       readonly note?: HandoverState;
       /** What the `leave` effects of earlier processes have recorded. */
-      readonly left?: readonly DepartureReport[];
+      readonly left?: readonly RecordedDeparture[];
       /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
       readonly deadlines?: Readonly<Record<string, number>>;
       /**
@@ -174,6 +179,11 @@ export type AgentEffect =
       readonly op: number;
       readonly group: string;
       readonly together: readonly Departure[];
+      /**
+       * The core has yet to release a primary's database. So only record the departure, with `baseline`, and lift the
+       * other time limits. The effect is repeated without this field once the `release` job is done.
+       */
+      readonly pendingDatabase?: { readonly baseline: LeaveBaseline | undefined };
     }
   /** Remove what remains of the groups that have left. That may end this process. Answered by `performed`. */
   | { readonly kind: "finish_leave"; readonly op: number }

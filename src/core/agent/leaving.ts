@@ -2,12 +2,14 @@
  * The agent's part in `pointsman leave` (model/agents/leave.ts): when the host lets go of a group, and when it cleans
  * up.
  *
- * Invariant: once a group's departure has begun, also before a restart, the agent does nothing else for that group.
+ * Invariant: once a group's departure has begun, also before a restart, the agent does nothing else for that group. A
+ * primary's departure includes releasing its database (database/leave.ts), and is complete only after that.
  */
 import type { AgentGroupReply } from "../model/agents/agent.js";
 import type { Departure, DepartureReport, LeaveOrder } from "../model/agents/leave.js";
 import { cutFaultText } from "../model/status/readiness.js";
 import type { AgentContext } from "./agent-context.js";
+import type { Database } from "./database/database.js";
 
 const RETRY_MS = 3000;
 
@@ -19,10 +21,15 @@ interface Task {
   failure: { readonly text: string; readonly atMonoMs: number } | null;
 }
 
+interface DepartureTask extends Departure, Task {
+  /** The latest `leave` effect had `pendingDatabase`, so its success does not complete the departure. */
+  isPartial: boolean;
+}
+
 export class Leaving {
   readonly #context: AgentContext;
   /** By group: those that have begun. */
-  readonly #departures = new Map<string, Departure & Task>();
+  readonly #departures = new Map<string, DepartureTask>();
   /** By group, from the last reply. */
   #orders: ReadonlyMap<string, LeaveOrder> = new Map();
   /** The groups that the last reply gives a primary, and no order to leave. */
@@ -35,7 +42,7 @@ export class Leaving {
 
   restore(departures: readonly DepartureReport[]): void {
     for (const { group, role, isDone } of departures)
-      this.#departures.set(group, { group, role, ...newTask(isDone) });
+      this.#departures.set(group, { group, role, isPartial: false, ...newTask(isDone) });
   }
 
   has(group: string): boolean {
@@ -73,41 +80,52 @@ export class Leaving {
     const task = [...this.#departures.values(), this.#finish].find((one) => one.op === op);
     if (task === undefined) return;
     task.op = null;
-    task.isDone = failure === null;
+    task.isDone = failure === null && !("isPartial" in task && task.isPartial);
     task.failure = failure === null ? null : { text: cutFaultText(failure), atMonoMs };
     this.#context.isReportDue = true;
   }
 
   /**
    * Does what is due. `managed`: the groups that it has not let go of. `letGo`: ends the agent's other work for the
-   * group; false if it is too early for that.
+   * group; false if it is too early for that. `databaseOf`: the database of a group that it has let go of.
    */
   update(
     monoMs: number,
     managed: readonly { readonly id: string }[],
     letGo: (group: string, order: LeaveOrder) => boolean,
+    databaseOf: (group: string) => Database | undefined,
   ): void {
     if (this.#orders.size + this.#departures.size === 0) return;
     for (const [group, order] of this.#orders) {
       if (order.stage === "wait" || this.has(group) || !letGo(group, order)) continue;
-      this.#departures.set(group, { group, role: order.role, ...newTask(false) });
+      this.#departures.set(group, { group, role: order.role, isPartial: false, ...newTask(false) });
       this.#finish = newTask(false);
       this.#context.isReportDue = true;
     }
-    for (const departure of this.#departures.values()) {
-      if (!isDue(departure, monoMs)) continue;
-      departure.op = this.#context.nextOp();
-      this.#context.emit({
-        kind: "leave",
-        op: departure.op,
-        group: departure.group,
-        together: this.#together,
-      });
-    }
+    for (const departure of this.#departures.values())
+      if (!departure.isDone) this.#continue(departure, databaseOf(departure.group), monoMs);
     if (!isDue(this.#finish, monoMs)) return;
     if (!this.#isOver(managed.some(({ id }) => !this.#orders.has(id) && !this.has(id)))) return;
     this.#finish.op = this.#context.nextOp();
     this.#context.emit({ kind: "finish_leave", op: this.#finish.op });
+  }
+
+  #continue(departure: DepartureTask, database: Database | undefined, monoMs: number): void {
+    const { group, failure, isPartial } = departure;
+    const isEffectDue = isDue(departure, monoMs);
+    if (isEffectDue && failure !== null) database?.onLeaveFailed();
+    database?.updateLeave(monoMs);
+    const pending = database?.leave?.isReleased === false ? database.leave : null;
+    if (!isEffectDue || (pending !== null && isPartial && failure === null)) return;
+    departure.isPartial = pending !== null;
+    departure.op = this.#context.nextOp();
+    this.#context.emit({
+      kind: "leave",
+      op: departure.op,
+      group,
+      together: this.#together,
+      ...(pending && { pendingDatabase: { baseline: pending.baseline } }),
+    });
   }
 
   get #together(): readonly Departure[] {

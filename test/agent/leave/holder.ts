@@ -40,5 +40,7 @@ if (existsSync("/run/primary"))
 process.on("SIGTERM", () => void host.stop().then(() => process.exit(0)));
 createServer(async (request, response) => {
   const [method, group, together] = (await json(request)) as ["describe" | "release" | "finish", string, []];
-  response.end(JSON.stringify((await departures[method](group, together)) ?? null));
+  const answer =
+    method === "release" ? departures.release({ group, together }) : departures[method](group, together);
+  response.end(JSON.stringify((await answer) ?? null));
 }).listen(9000, "127.0.0.1");

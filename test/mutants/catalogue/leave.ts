@@ -115,6 +115,46 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "from before the add opens no gate",
     agent("bypass", "=> !mayStartBypassed(one)", "=> false"),
   ],
+  [
+    "an interrupted departure promotes its database without the check",
+    "S12 NeverGoesBack",
+    "an older copy stays read-only in mid-leave",
+    agent(
+      "database/database",
+      "this.#isSpare || this.#check.passes(",
+      "this.#leave !== null || this.#isSpare || this.#check.passes(",
+    ),
+  ],
+  [
+    "a departure records nothing of what its database had",
+    "S12 NeverGoesBack",
+    "an older copy stays read-only in mid-leave",
+    agent("database/leave", "longest(reached, last?.branches ?? [])", "[]"),
+  ],
+  [
+    "a restarted leader's older record replaces a departure's baseline",
+    "S12 NeverGoesBack",
+    "an older copy stays read-only in mid-leave",
+    agent("database/leave", "known.expected?.reached ?? []", "[]"),
+  ],
+  [
+    "an interrupted departure needs a leader to promote its database",
+    NO_GAP,
+    "a database resumes after a reboot in mid-leave",
+    agent("agent", "beginLeave(monoMs, baseline)", "beginLeave(monoMs)"),
+  ],
+  [
+    "a departure is completed before its database is released",
+    NO_GAP,
+    "a database resumes after a reboot in mid-leave",
+    agent("leaving", "database?.leave?.isReleased === false ? database.leave : null", "null"),
+  ],
+  [
+    "a database that crashes after its release stays down",
+    NO_GAP,
+    "crashes while its departure keeps failing",
+    agent("leaving", "database?.onLeaveFailed();", ";"),
+  ],
 ];
 
 export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({

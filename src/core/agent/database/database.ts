@@ -5,7 +5,7 @@
  * starts at most one job, for which invariants.ts must hold. A database becomes writable only by the `promote` job of
  * `#towardsPromotion`, and its data is replaced only by the `rejoin` job of `#wantedAsStandby`.
  */
-import type { Epoch, SiteId } from "../../base/ids.js";
+import { type Epoch, epoch, type SiteId } from "../../base/ids.js";
 import type { AgentGroupReport, OrderOutcome } from "../../model/agents/agent.js";
 import {
   type DataClaim,
@@ -30,6 +30,7 @@ import { Followers } from "./followers.js";
 import { assertMayStart } from "./invariants.js";
 import type { DataJob } from "./job.js";
 import { checkedOutcome, DataJobs } from "./jobs.js";
+import { baselineOf, dataOf, ENDLESS_MONO_MS, type LeaveBaseline, replyWhileLeaving } from "./leave.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
 import {
   type DatabaseEvent,
@@ -76,6 +77,14 @@ const NEW_LEADER: StepOutcome = {
   detail: "",
 };
 
+const WHILE_LEAVING: DataLeaseState = {
+  leaseEndMonoMs: ENDLESS_MONO_MS,
+  leaseMs: ENDLESS_MONO_MS,
+  own: epoch(0),
+  serving: null,
+  order: undefined,
+};
+
 const RECOVERING: WriteFailure = { why: "it is recovering from a crash", isStorage: false };
 
 export class Database {
@@ -111,6 +120,8 @@ export class Database {
   /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
   #step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
   #verified: DataClaim["verified"];
+  /** Null unless this host has begun to leave as the group's primary. */
+  #leave: { readonly baseline: LeaveBaseline | undefined; isReleased: boolean } | null = null;
 
   constructor(self: Identity, untilMonoMs: number, context: AgentContext) {
     this.#self = self;
@@ -139,6 +150,11 @@ export class Database {
 
   get #data(): DataReply | undefined {
     return this.#reply?.data;
+  }
+
+  /** The server has the role that a promotion gives it. */
+  get #isUpAsPrimary(): boolean {
+    return this.#facts.role === "primary" || this.#isSpare;
   }
 
   get #isSource(): boolean {
@@ -266,7 +282,37 @@ export class Database {
     return step === "promote" || this.#isSource || (data.source === undefined && mayBeWritable(this.#facts));
   }
 
-  onReply(reply: SavedReply, monoMs: number): void {
+  /** From now on, call `updateLeave` instead of `update`. `stored`: the baseline that an earlier process recorded. */
+  beginLeave(monoMs: number, stored?: LeaveBaseline): void {
+    this.#reply = replyWhileLeaving(this.#self, stored ? dataOf(this.#self.site, stored) : this.#data);
+    this.#leave = { baseline: baselineOf(this.#data, this.reading(monoMs)), isReleased: false };
+  }
+
+  /** Null unless this host has begun to leave as the group's primary. */
+  get leave(): { readonly baseline: LeaveBaseline | undefined; readonly isReleased: boolean } | null {
+    return this.#leave;
+  }
+
+  /** Why the departure cannot release the database. */
+  get leaveTrouble(): string | null {
+    if (this.#leave?.isReleased !== false) return null;
+    if (this.#data === undefined && this.#facts !== UNREAD && !this.#isUpAsPrimary)
+      return "its database is not writable, and no witness says what it must contain: start it as the primary";
+    const failure = this.#jobs.failureOf("release");
+    return this.trouble ?? (failure === undefined ? null : `the database's release failed: ${failure}`);
+  }
+
+  /** The rest of the departure has failed, and may need a running server. */
+  onLeaveFailed(): void {
+    if (this.#leave !== null && !this.#isUpAsPrimary) this.#leave.isReleased = false;
+  }
+
+  updateLeave(monoMs: number): void {
+    if (this.#leave?.isReleased === false) this.update(monoMs, WHILE_LEAVING);
+  }
+
+  onReply(heard: SavedReply, monoMs: number): void {
+    const reply = this.#leave === null ? heard : replyWhileLeaving(this.#self, this.#data, heard.data);
     const [before, after] = [this.#data, reply.data];
     if (before?.rejoin?.index !== after?.rejoin?.index || this.#reply?.over !== reply.over)
       this.#jobs.forget("rejoin");
@@ -396,7 +442,10 @@ export class Database {
       this.#upstream.onFollowing(job.from, monoMs);
       this.#check.resumedWithout = undefined;
     }
-    if (job.kind === "release") this.#apply({ kind: "released" });
+    if (job.kind === "release") {
+      this.#apply({ kind: "released" });
+      if (this.#leave !== null) this.#leave.isReleased = true;
+    }
   }
 
   /** Does what is due after every input. */
@@ -419,7 +468,7 @@ export class Database {
     if (job?.kind === "inspect") this.#check.onBegun(this.#known);
     if (job?.kind === "sync") this.#synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
-    if (job?.kind === "release") this.#endPrimary();
+    if (job?.kind === "release" && this.#leave === null) this.#endPrimary();
     if (job !== undefined) this.#start(job, monoMs);
   }
 
@@ -441,6 +490,7 @@ export class Database {
       state: this.#state,
       reply: this.#reply,
       isBusy: this.isBusy,
+      isLeaving: this.#leave !== null,
       passesCheck: this.#passesCheck,
       isSourceRead: this.#upstream.isSourceRead(this.reading(monoMs), monoMs),
     });
@@ -489,6 +539,7 @@ export class Database {
     this.#apply({ kind: "lease", untilMonoMs: leaseEndMonoMs, mayPromote });
     if (this.#isSource && !this.#isSpare && this.#mayBeWriting && !facts.isRecovering)
       this.#last.onUnread(monoMs);
+    if (this.#leave !== null) return;
     if (data === undefined || followers === null || !this.#isPromoted || facts.role !== "primary") return;
     if (this.#synced.update(held, data, facts, followers)) this.#context.isReportDue = true;
   }
@@ -554,25 +605,35 @@ export class Database {
     const { leaseEndMonoMs, serving } = leaseState;
     const data = this.#data;
     const facts = this.#facts;
+    if (this.#leave !== null) return this.#wantedToLeave(monoMs);
     if (this.#state.kind === "unmanaged") return [];
     if (data === undefined) {
       // Only a lease proves that the group has lost its `data`. A streaming standby is safe to release in any case.
-      const isSafe =
-        leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.#isSpare;
+      const isSafe = leaseEndMonoMs === null ? facts.following !== undefined : this.#isUpAsPrimary;
       return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
     // Whoever has stopped it may be restarting or restoring it.
     if (this.#stopped?.isByOthers && (this.#hasJustStopped(monoMs) || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
-    if (leaseEndMonoMs !== null && this.#mayResume) {
-      const job = this.#towardsPromotion();
-      return job !== null && this.#jobs.mayTry("promote", monoMs) ? [job] : [];
-    }
+    if (leaseEndMonoMs !== null && this.#mayResume) return this.#wantedToResume(monoMs);
     if (this.#isSpare) return [];
     // A failed check is repeated: the newer files may be back, or the standby that had more may be gone.
     if (this.#check.behind !== undefined && this.#jobs.mayTry("inspect", monoMs))
       return [this.#check.inspection(this.#known)];
     return this.#wantedAsStandby(monoMs, data, leaseState);
+  }
+
+  #wantedToResume(monoMs: number): readonly DataJob[] {
+    const job = this.#towardsPromotion();
+    return job !== null && this.#jobs.mayTry("promote", monoMs) ? [job] : [];
+  }
+
+  #wantedToLeave(monoMs: number): readonly DataJob[] {
+    if (this.#isUpAsPrimary && this.#passesCheck) return [{ kind: "release" }];
+    // After a failed check, whoever has stopped the server may be putting the newer files back.
+    const isRestoring = this.#hasJustStopped(monoMs) || this.#check.behind !== undefined;
+    if (!this.#mayResume || (this.#stopped?.isByOthers && isRestoring)) return [];
+    return this.#wantedToResume(monoMs);
   }
 
   #wantedAsStandby(monoMs: number, data: DataReply, { serving, own }: DataLeaseState): readonly DataJob[] {

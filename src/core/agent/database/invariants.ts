@@ -15,6 +15,8 @@ export interface JobStart {
   readonly reply: SavedReply | null;
   /** Another job is running. */
   readonly isBusy: boolean;
+  /** This host has begun to leave as the group's primary (leave.ts). */
+  readonly isLeaving: boolean;
   /** The database has everything that it should have (promotion-check.ts). */
   readonly passesCheck: boolean;
   /** The source has given a recent reading, which it does only once it has passed that check itself. */
@@ -27,7 +29,11 @@ export function assertMayStart(job: DataJob, start: JobStart): void {
     assert(holds, () => `${job.kind} of a database that is ${state.kind}: ${fault}`);
   if (job.kind === "stop") return must(state.kind === "stopping", "its success would not count");
   must(!start.isBusy, "another job is running");
-  if (job.kind === "release") return must(reply?.data === undefined, "the group still has `data`");
+  if (job.kind === "release")
+    return must(
+      reply?.data === undefined || (start.isLeaving && start.passesCheck),
+      "it would start writable unchecked",
+    );
   // A planned move may be the first thing that happens to the operator's primary.
   must(
     state.kind !== "unmanaged" || (job.kind === "drain" && reply?.data !== undefined),

@@ -72,5 +72,5 @@ export type DataJob =
    * `upkeep`.
    */
   | { readonly kind: "unblock" }
-  /** The group no longer has `data`: commits wait for nobody, and a primary starts writable again. */
+  /** The group leaves, or no longer has `data`: commits wait for nobody, and a primary starts writable again. */
   | { readonly kind: "release" };

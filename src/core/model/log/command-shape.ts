@@ -87,7 +87,7 @@ export const failsafeMembers = list(
 
 export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
 export const moveOutage = shape<MoveOutage>({ upToMs: count, cacheMs: optional(count) });
-const branches = list(shape<Branch>({ id: text, length: count, fingerprint: optional(text) }));
+export const branches = list(shape<Branch>({ id: text, length: count, fingerprint: optional(text) }));
 
 const decide = {
   group: text,
