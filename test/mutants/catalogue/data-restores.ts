@@ -196,7 +196,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a restarted server that does not answer passes for the primary",
     BACK,
     "only briefly",
-    agent("database/database", " && this.#restartingAtMonoMs === null", ""),
+    agent("database/downtime", " && this.#restartingAtMonoMs === null", ""),
   ),
   bug(
     "Z89",
@@ -210,13 +210,17 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a server that restarts between two readings, and is then slow, passes for the primary",
     BACK,
     "directory that is slow",
-    agent("database/database", 'else if (role !== "unknown")', 'else if (role === "stopped")'),
+    agent(
+      "database/downtime",
+      "this.#staysReadOnly = false;",
+      'this.#staysReadOnly = false; } else if (role === "standby") {',
+    ),
   ),
   bug(
     "Z91",
     "C8: a server that the agent has stopped passes for the primary once it is silent for long",
     BACK,
     "host that is slow",
-    agent("database/database", " || this.#staysReadOnly", ""),
+    agent("database/downtime", "!this.#staysReadOnly && ", ""),
   ),
 ];

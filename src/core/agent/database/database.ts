@@ -13,24 +13,26 @@ import {
   type DataReply,
   mayBeWritable,
   type SourceReading,
-  STANDBY_IMPOSTOR,
   type WriteFailure,
 } from "../../model/database/data.js";
 import { newestOf } from "../../model/database/history.js";
 import { LastReading } from "../../model/database/last-reading.js";
-import { describeBehind, describeImpostor, describeWaiting } from "../../model/database/text.js";
+import { describeBehind } from "../../model/database/text.js";
 import type { StepKey, StepOutcome } from "../../model/state.js";
-import { cutFaultText, type HostFault } from "../../model/status/readiness.js";
+import type { HostFault } from "../../model/status/readiness.js";
 import type { AgentContext } from "../agent-context.js";
 import type { HookOrder } from "../contract.js";
 import type { SavedReply } from "../handover-state.js";
 import { choresOf, mayStopServer } from "./chores.js";
 import { Confirmations } from "./confirmations.js";
+import { Downtime } from "./downtime.js";
+import { faultsOf } from "./faults.js";
 import { Followers } from "./followers.js";
 import { assertMayStart } from "./invariants.js";
 import type { DataJob } from "./job.js";
 import { checkedOutcome, DataJobs } from "./jobs.js";
 import { baselineOf, dataOf, ENDLESS_MONO_MS, type LeaveBaseline, replyWhileLeaving } from "./leave.js";
+import { PlanStep } from "./plan-step.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
 import {
   type DatabaseEvent,
@@ -95,6 +97,8 @@ export class Database {
   readonly #check: PromotionCheck;
   readonly #upstream: Upstream;
   readonly #confirmations = new Confirmations();
+  readonly #downtime = new Downtime();
+  readonly #step = new PlanStep();
   readonly #last = new LastReading();
   readonly #writes = new DataWrites();
   #state: DatabaseState;
@@ -107,18 +111,10 @@ export class Database {
   #followers: Followers | null = null;
   /** A `promote` job has succeeded, and the database has been a primary, or a spare, ever since. */
   #isPromoted = false;
-  /** When the server was last read as stopped or read-only; null once it is promoted, or has long been silent. */
-  #restartingAtMonoMs: number | null = null;
-  /** A `stop` job has succeeded, and the database has been neither promoted nor seen writable since. */
-  #staysReadOnly = false;
   /** Another server leads this site. */
   #isSpare = false;
   /** The last epoch during which this server was a spare. */
   #spareIn: Epoch | null = null;
-  /** When the server was first found not running; null: it runs. `isByOthers`: no job stopped it. */
-  #stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
-  /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
-  #step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
   #verified: DataClaim["verified"];
   /** Null unless this host has begun to leave as the group's primary. */
   #leave: { readonly baseline: LeaveBaseline | undefined; isReleased: boolean } | null = null;
@@ -161,10 +157,8 @@ export class Database {
     return this.#data?.source?.site === this.#self.site;
   }
 
-  /** A server starts read-only, so one that does not answer yet is not taken for the primary. */
   get #mayBeWriting(): boolean {
-    if (this.#facts === UNREAD || this.#staysReadOnly) return false;
-    return mayBeWritable(this.#facts) && this.#restartingAtMonoMs === null;
+    return this.#facts !== UNREAD && this.#downtime.mayBeWriting(this.#facts);
   }
 
   get state(): DatabaseState {
@@ -206,25 +200,7 @@ export class Database {
   }
 
   get faults(): readonly HostFault[] {
-    const { group, site } = this.#self;
-    const { diverged, impostors = [] } = this.#facts;
-    const found = (code: string, message: string): readonly HostFault[] => [
-      { code, message: cutFaultText(message), blocks: false },
-    ];
-    if (this.#reply !== null && this.#data === undefined)
-      return found(
-        "data_missing",
-        `its database is not managed: add \`data: { loss: ... }\` to group ${group} in the witnesses' configuration`,
-      );
-    if (diverged?.isWaiting === true) return found("rejoin_waits", describeWaiting(diverged, group, site));
-    if (impostors.length > 0)
-      return impostors.flatMap((one) => found(STANDBY_IMPOSTOR, describeImpostor(one)));
-    return (["stop", "rejoin", "sync", "start", "upkeep"] as const).flatMap((kind) => {
-      const failure = this.#jobs.failureOf(kind);
-      return failure === undefined
-        ? []
-        : found("data_job_failed", `the database's ${kind} failed: ${failure}`);
-    });
+    return faultsOf(this.#self, this.#reply, this.#facts, this.#jobs);
   }
 
   reading(monoMs: number): SourceReading | undefined {
@@ -264,15 +240,7 @@ export class Database {
 
   /** The outcome of the whole step, given that of the hook and the services; none until all parts have ended. */
   outcomesOf(key: StepKey | undefined, others: readonly OrderOutcome[]): readonly OrderOutcome[] {
-    const [other] = others;
-    if (key === undefined || !this.#hasPartIn(key) || (other && other.outcome.kind !== "done")) return others;
-    const outcome = isSameAttempt(this.#step?.key, key) ? this.#step?.outcome : null;
-    if (outcome == null) return [];
-    if (outcome.kind !== "done") return [{ key, outcome }];
-    if (other === undefined) return [];
-    return [
-      { ...other, outcome: { ...other.outcome, message: `${outcome.message}; ${other.outcome.message}` } },
-    ];
+    return key !== undefined && this.#hasPartIn(key) ? this.#step.outcomesOf(key, others) : others;
   }
 
   /** A database that never became the source has acknowledged nothing, so there is nothing to drain. */
@@ -320,12 +288,9 @@ export class Database {
       this.#check.reset();
       this.#jobs.forget("inspect");
       // Accepting a restore is the operator's word that the server may start.
-      if (this.#stopped !== null && after?.expected?.abandons !== undefined && this.#isSource)
-        this.#stopped.isByOthers = false;
+      if (after?.expected?.abandons !== undefined && this.#isSource) this.#downtime.handTo("agent");
     }
-    // A start that was typed just before the `resume` may still be under way.
-    if (before?.isOnHold && !after?.isOnHold && this.#stopped?.isByOthers)
-      this.#stopped = { atMonoMs: monoMs, isByOthers: true };
+    if (before?.isOnHold && !after?.isOnHold) this.#downtime.onHoldEnded(monoMs);
     this.#reply = reply;
     this.hear(after?.reading, monoMs);
   }
@@ -347,16 +312,12 @@ export class Database {
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
     this.#confirmations.onRead(facts, confirmed?.position ?? 0);
     this.#writes.onRead(this.#writeFailure(facts), monoMs);
-    this.#noteRestart(role, monoMs);
+    const job = this.#jobs.running;
+    const isByOthers = before !== UNREAD && !mayStopServer(job) && !this.#mayHaveGivenUp;
+    this.#downtime.onRead(role, monoMs, { isPromoting: job?.kind === "promote", isByOthers });
     if (facts.isRecovering) this.#last.onReadOnly(monoMs - ageMs);
     if (role === "unknown") return;
-    // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
-    const isUnevaluated = this.#followers === null && this.#check.behind === undefined;
-    const hasGivenUp = member === "leader" && (this.#reply === null || this.#isSource) && isUnevaluated;
-    const isByOthers = before !== UNREAD && !mayStopServer(this.#jobs.running) && !hasGivenUp;
-    const isRunning = role === "primary" || role === "standby";
-    this.#stopped = isRunning ? null : (this.#stopped ?? { atMonoMs: monoMs, isByOthers });
-    if (isRunning) this.#jobs.forget("start");
+    if (role === "primary" || role === "standby") this.#jobs.forget("start");
     if (!facts.needsUpkeep) this.#jobs.forget("upkeep");
     if (following !== undefined) {
       this.#upstream.onFollowing(following, monoMs);
@@ -396,18 +357,14 @@ export class Database {
     return isObserved && facts.role === "primary" ? failure && { ...failure, isStorage: false } : undefined;
   }
 
-  #noteRestart(role: DataFacts["role"], monoMs: number): void {
-    if (role === "primary" || this.#jobs.running?.kind === "promote") {
-      this.#restartingAtMonoMs = null;
-      this.#staysReadOnly = false;
-    } else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
-    else if (this.#restartingAtMonoMs !== null && monoMs - this.#restartingAtMonoMs >= TIMEOUT_MS)
-      this.#restartingAtMonoMs = null;
+  /** A site's leader stops by itself if its promotion takes long, as while the witnesses wait for a standby. */
+  get #mayHaveGivenUp(): boolean {
+    const isUnevaluated = this.#followers === null && this.#check.behind === undefined;
+    return this.#facts.member === "leader" && (this.#reply === null || this.#isSource) && isUnevaluated;
   }
 
   #endPrimary(): void {
-    // A plan that is still waiting for the promotion needs another one.
-    if (this.#step?.key.step === "promote" && this.#step.outcome?.kind === "done") this.#step = null;
+    this.#step.onReadOnly();
     this.#isPromoted = false;
     this.#followers = null;
     this.#synced.reset();
@@ -420,13 +377,10 @@ export class Database {
     this.onRead(facts, monoMs);
     const outcome = this.#check.evaluate(job, checkedOutcome(job, reported, facts), this.#known);
     // The operator may now be putting the newer files back.
-    if (this.#check.behind !== undefined && this.#stopped !== null) this.#stopped.isByOthers = true;
+    if (this.#check.behind !== undefined) this.#downtime.handTo("operator");
     const { isCancelled } = this.#jobs;
     this.#jobs.end(job, outcome, monoMs);
-    if (this.#step?.key.step === job.kind) this.#step.outcome ??= outcome;
-    // Otherwise the job was the check before the attempt's promotion, which may start once that has passed.
-    else if (this.#step?.outcome === null)
-      this.#step = outcome.kind === "done" ? null : { ...this.#step, outcome };
+    this.#step.onJobEnded(job, outcome);
     const epoch = this.#reply?.held ?? null;
     if (job.kind === "verify" && epoch !== null && !isCancelled) this.#verified = { epoch, outcome };
     if (job.kind === "rejoin") this.#upstream.triedAtMonoMs = monoMs;
@@ -436,7 +390,7 @@ export class Database {
     if (job.kind === "sync") this.#synced.onSyncDone(facts);
     if (job.kind === "stop") {
       this.#apply({ kind: "stop_done" });
-      this.#staysReadOnly = true;
+      this.#downtime.onStopDone();
     }
     if (job.kind === "rejoin") {
       this.#upstream.onFollowing(job.from, monoMs);
@@ -520,8 +474,8 @@ export class Database {
   #stop(monoMs: number): void {
     const graceMs = Math.min(GRACE_MS, timeLeftMs(this.#state, monoMs));
     this.#apply({ kind: "stop_due" });
-    if (this.#stopped !== null) this.#stopped.isByOthers = false;
-    if (this.#step?.outcome === null) this.#step = null;
+    this.#downtime.handTo("agent");
+    this.#step.onStop();
     this.#endPrimary();
     this.#jobs.forget("promote", "sync", "verify");
     this.#start({ kind: "stop", graceMs }, monoMs);
@@ -562,20 +516,19 @@ export class Database {
 
   /** Starts the job for a plan's order, once per attempt. Returns whether it did. */
   #obey(monoMs: number, { order, leaseEndMonoMs }: DataLeaseState): boolean {
-    if (order === undefined || !this.#hasPartIn(order.key) || isSameAttempt(this.#step?.key, order.key))
-      return false;
+    if (order === undefined || !this.#hasPartIn(order.key) || this.#step.hasBegun(order.key)) return false;
     const { key, to } = order;
     if (key.step === "promote" && leaseEndMonoMs === null) return false;
     // The drain and the witnesses have evaluated another server's log, and this one may have less.
     if (key.step === "promote" && !this.#isSource && this.#spareIn === key.epoch) {
-      if (this.#facts.member === "leader") this.#step = { key, outcome: NEW_LEADER };
+      if (this.#facts.member === "leader") this.#step.refuse(key, NEW_LEADER);
       return false;
     }
     // Only the leader knows where the site's log ends.
     if (key.step === "drain" && (this.#facts.member ?? "leader") !== "leader") return false;
     const job = key.step === "drain" ? ({ kind: "drain", to } as const) : this.#towardsPromotion();
     if (job === null) return false;
-    this.#step = { key, outcome: null };
+    this.#step.begin(key);
     if (job.kind !== key.step) this.#check.onBegun(this.#known);
     this.#start(job.kind === "promote" ? { ...job, isOrdered: true } : job, monoMs);
     return true;
@@ -612,8 +565,8 @@ export class Database {
       const isSafe = leaseEndMonoMs === null ? facts.following !== undefined : this.#isUpAsPrimary;
       return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
-    // Whoever has stopped it may be restarting or restoring it.
-    if (this.#stopped?.isByOthers && (this.#hasJustStopped(monoMs) || data.isOnHold)) return [];
+    if (this.#downtime.isStoppedByOthers && (this.#downtime.hasJustStopped(monoMs) || data.isOnHold))
+      return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.#mayResume) return this.#wantedToResume(monoMs);
     if (this.#isSpare) return [];
@@ -631,8 +584,8 @@ export class Database {
   #wantedToLeave(monoMs: number): readonly DataJob[] {
     if (this.#isUpAsPrimary && this.#passesCheck) return [{ kind: "release" }];
     // After a failed check, whoever has stopped the server may be putting the newer files back.
-    const isRestoring = this.#hasJustStopped(monoMs) || this.#check.behind !== undefined;
-    if (!this.#mayResume || (this.#stopped?.isByOthers && isRestoring)) return [];
+    const isRestoring = this.#downtime.hasJustStopped(monoMs) || this.#check.behind !== undefined;
+    if (!this.#mayResume || (this.#downtime.isStoppedByOthers && isRestoring)) return [];
     return this.#wantedToResume(monoMs);
   }
 
@@ -642,7 +595,7 @@ export class Database {
     // take over. Behind an open gate that waits, or clients would find it read-only.
     const mayStart = serving === null || data.source === undefined;
     if (from === null || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs))
-      return this.#facts.role === "stopped" && !this.#hasJustStopped(monoMs) && mayStart
+      return this.#facts.role === "stopped" && !this.#downtime.hasJustStopped(monoMs) && mayStart
         ? [{ kind: "start" }]
         : [];
     if (
@@ -656,10 +609,6 @@ export class Database {
     return [
       { kind: "rejoin", from, epoch, discard: data.rejoin?.discard ?? null, ...(isCovered && { isCovered }) },
     ];
-  }
-
-  #hasJustStopped(monoMs: number): boolean {
-    return this.#stopped !== null && monoMs - this.#stopped.atMonoMs < TIMEOUT_MS;
   }
 
   #wantedAsPrimary(
@@ -680,8 +629,4 @@ export class Database {
       serving === this.#reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
     return [...(sync === null ? [] : [sync]), ...(isVerifyDue ? [{ kind: "verify" } as const] : [])];
   }
-}
-
-function isSameAttempt(one: StepKey | undefined, other: StepKey): boolean {
-  return one?.epoch === other.epoch && one.step === other.step && one.attempt === other.attempt;
 }
