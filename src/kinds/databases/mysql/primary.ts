@@ -11,8 +11,9 @@ import { fileId, isRewritten } from "./binary-log.js";
 import { overdueEvents, suspendEvent } from "./events.js";
 import { isWithin } from "./gtids.js";
 import { beforeTestWrite, historyOf } from "./history.js";
-import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
-import { isOn, type Server } from "./server.js";
+import { decidePromotion } from "./promotion-decision.js";
+import { applyAll, stopReplica } from "./replica.js";
+import { isOn, type Mark, type Server } from "./server.js";
 import { isRefusal } from "./session.js";
 import { isStreaming, readState, type State } from "./state.js";
 import { tlsRemedy } from "./tls.js";
@@ -56,21 +57,39 @@ export async function promote(
   signal: AbortSignal,
 ): Promise<string> {
   const mark = await server.mark();
-  const isRestored = abandons !== undefined && !isDeepStrictEqual(abandons, mark.restore?.abandons);
-  if (isRestored) await server.stop(0, signal);
+  const isNewRestore = abandons !== undefined && !isDeepStrictEqual(abandons, mark.restore?.abandons);
+  if (isNewRestore) await server.stop(0, signal);
   const state = await (holdCommits ? server.start(signal) : startSource(server, signal));
-  const { isWritable, upstream } = state;
+  const { isWritable, upstream, hasNamedChannel } = state;
+  const decision = decidePromotion({
+    isWritable,
+    hasUpstream: upstream !== null,
+    hasNamedChannel,
+    isNewRestore,
+    holdsCommits: holdCommits,
+  });
+
   await (isWritable ? markPrimary(server, state.logFile) : server.requireReadOnlyStart());
-  if (upstream !== null) {
-    requireOneChannel(state);
+  if (decision.action === "refuse") throw new DatabaseError(decision.reason, "database_setup");
+  if (decision.detaches) {
     const position = (await applyAll(server, signal)).upstream?.position ?? 0;
-    if (!isWritable) await server.setMark({ ...mark, role: "replica", position });
+    if (decision.action !== "stay") await server.setMark({ ...mark, role: "replica", position });
     await stopReplica(server, true, signal);
   }
-  if (isWritable) return `${server.dialect.name} is writable already`;
-  const restore = isRestored
-    ? { abandons, ...(await server.dialect.renewOrigin(server, signal)) }
-    : mark.restore;
+  if (decision.action !== "stay") {
+    const renewed = decision.renewsOrigin && (await server.dialect.renewOrigin(server, signal));
+    await hold(server, state, renewed && abandons ? { abandons, ...renewed } : mark.restore, signal);
+  }
+  return decision.action === "open" ? open(server, signal) : `${server.dialect.name} ${decision.reason}`;
+}
+
+/** Makes a detached, read-only server ready for `open`. */
+async function hold(
+  server: Server,
+  state: State,
+  restore: Mark["restore"],
+  signal: AbortSignal,
+): Promise<void> {
   if (restore?.serverId !== undefined && restore.serverId !== state.id) {
     const id = Number(restore.serverId);
     await server.sql.run(`SET GLOBAL server_id = ${id}, SESSION server_id = ${id}`, signal);
@@ -79,7 +98,6 @@ export async function promote(
   }
   await server.closeClients(signal);
   await server.setMark({ ...(await server.mark()), role: "held", ...(restore && { restore }) });
-  return holdCommits ? `${server.dialect.name} has applied all that it received` : open(server, signal);
 }
 
 async function markPrimary(server: Server, logFile: string): Promise<void> {

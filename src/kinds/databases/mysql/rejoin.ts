@@ -15,6 +15,7 @@ import { FORGOTTEN, forget, forgetErrant } from "./errant.js";
 import { count, isComparable, isWithin, surplus } from "./gtids.js";
 import { lacksOwn } from "./history.js";
 import { removeOld } from "./old-data.js";
+import { type Comparison, decideRejoin, type RejoinFacts } from "./rejoin-decision.js";
 import {
   applyAll,
   follow,
@@ -23,12 +24,23 @@ import {
   requireOneChannel,
   stopReplica,
 } from "./replica.js";
-import type { Server } from "./server.js";
+import type { Mark, Server } from "./server.js";
 import type { Session } from "./session.js";
 import { readState, type State } from "./state.js";
 
 /** A new source opens a moment after the log has named it. */
 const OPEN_MS = 1000;
+
+/** A comparison, with the details that the actions need. */
+interface Compared extends Comparison, Surplus {
+  readonly executed: string;
+  /** The source's GTIDs. */
+  readonly known: string;
+  /** An operator has stopped the applier. */
+  readonly isPaused: boolean;
+}
+
+type Found = Exclude<RejoinFacts, Comparison> | Compared;
 
 function idOf(...parts: readonly unknown[]): string {
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 12);
@@ -59,54 +71,94 @@ export class Rejoining {
   }
 
   async #join(): Promise<string> {
+    const found = await this.#gather();
+    return found === "reset" ? this.#joinAfterReset() : this.#act(found);
+  }
+
+  /** Leaves the server read-only. `reset`: it has forgotten errant transactions, so the rejoin starts over. */
+  async #gather(): Promise<Found | "reset"> {
     const [server, signal, { from }] = [this.#server, this.#signal, this.#job];
-    if ((await server.contents()) !== "database") return this.#copy();
+    if ((await server.contents()) !== "database") return { server: "absent" };
     const wasRunning = await server.isRunning();
     const before = await server.start(signal).catch(async (error: DatabaseError) => {
       if (signal.aborted || error.code !== "database_failed" || (await server.isRunning())) throw error;
       return null;
     });
-    if (before !== null && (await forgetErrant(server, signal))) return this.#joinAfterReset();
+    if (before !== null && (await forgetErrant(server, signal))) return "reset";
     const theirs = await this.#readSource();
-    if (before === null) return this.#replace(null);
+    if (before === null) return { server: "unstartable" };
     requireDistinct(before, theirs, from);
     requireOneChannel(before);
     await server.stop(0, signal);
     const [readOnly, mark] = [await server.start(signal), await server.mark()];
-    const { upstream } = readOnly;
     const hasGap = mark.source?.site === from && lacksOwn(readOnly, mark, theirs);
     // A server that has just started shows its old position, and a running receiver, until the source refuses it.
-    if (wasRunning && !hasGap && followedSite(readOnly, mark) === from) return "";
+    if (wasRunning && !hasGap && followedSite(readOnly, mark) === from) return { server: "following" };
+    return this.#compare(readOnly, mark, theirs.id, hasGap);
+  }
+
+  /** Stops replication first, so that the server's GTIDs stand still. */
+  async #compare({ upstream }: State, mark: Mark, sourceId: string, hasGap: boolean): Promise<Compared> {
+    const [server, signal, { from }] = [this.#server, this.#signal, this.#job];
     // What it has received from an earlier source may exist nowhere else.
     if (upstream !== null && !isWithin(upstream.received, (await this.#readSource()).executed))
       await applyAll(server, signal);
     await stopReplica(server, false, signal);
-
     const state = await server.state(signal);
     const { executed, origin } = state;
     const known = (await this.#readSource()).executed;
+    const ranges = surplus(executed, known);
     const status = upstream?.status ?? {};
-    const isNewReplica =
-      executed === "" && (upstream?.site === from || status["Source_Server_Id"] === theirs.id);
-    const hasReused = await hasReusedGtids(server, state, known, signal);
-    const isRelated =
-      !hasGap && hasReused !== true && (isNewReplica || isComparable(executed, known, origin));
-    if (isRelated && isWithin(executed, known)) {
-      const isPaused =
-        !upstream?.isApplying && status["Replica_IO_Running"] !== "No" && status["Last_SQL_Errno"] === "0";
-      const outcome = await this.#follow(isPaused);
-      if (outcome === "diverged") return this.#replace(executed);
-      return outcome === "following" ? "" : this.#copy();
+    return {
+      server: "compared",
+      isBlank: executed === "",
+      pointsAtSource: upstream?.site === from || status["Source_Server_Id"] === sourceId,
+      isComparable: isComparable(executed, known, origin),
+      hasGap,
+      hasReusedGtids: (await hasReusedGtids(server, state, known, signal)) ?? "unknown",
+      isWaiting: (await this.#kept.last())?.isWaiting === true,
+      surplus: ranges.length === 0 ? "none" : "unexamined",
+      isSourceRestored:
+        mark.source?.site === from && ranges.some((one) => one.origin === mark.source?.origin),
+      hasFlashback: server.dialect.undo !== undefined,
+      refusal: "none",
+      executed,
+      known,
+      ranges,
+      files: [],
+      isPaused:
+        !upstream?.isApplying && status["Replica_IO_Running"] !== "No" && status["Last_SQL_Errno"] === "0",
+    };
+  }
+
+  /** A `follow` or a `forget` that fails has found another fact, with which the decision is made again. */
+  async #act(found: Found): Promise<string> {
+    const [server, signal] = [this.#server, this.#signal];
+    const { action, reason } = decideRejoin(found);
+    if (action === "stay") return "";
+    if (found.server !== "compared") return action === "copy" ? this.#copy() : this.#replace(null, reason);
+    if (action === "follow") {
+      const outcome = await this.#follow(found.isPaused);
+      return outcome === "following" ? "" : this.#act({ ...found, refusal: outcome });
     }
-    if (isRelated && (await forget(server, { executed: known }, signal))) return this.#joinAfterReset();
-    await stopReplica(server, true, signal);
-    // An older copy has nothing of its own, but as a replica it would skip the transactions that it has forgotten.
-    const isOlderCopy = hasReused === false && executed !== "" && isWithin(executed, known);
-    if (isOlderCopy && !(await this.#kept.last())?.isWaiting) return this.#copy();
-    const files = isRelated ? await filesBeyond(server, known, signal) : [];
-    return files.length === 0
-      ? this.#replace(executed)
-      : this.#discard({ ranges: surplus(executed, known), files });
+    if (action === "forget") {
+      if (await forget(server, { executed: found.known }, signal)) return this.#joinAfterReset();
+      const files = await filesBeyond(server, found.known, signal);
+      return this.#act({ ...found, files, surplus: files.length === 0 ? "purged" : "logged" });
+    }
+    if (found.refusal === "none") await stopReplica(server, true, signal);
+    switch (action) {
+      case "copy":
+        return this.#copy();
+      case "replace":
+        return this.#replace(found.executed, reason);
+      case "discard":
+        await this.#keepSurplus(found);
+        return this.#copy();
+      case "flashback":
+        await this.#keepSurplus(found);
+        return this.#flashBack(found);
+    }
   }
 
   async #joinAfterReset(): Promise<string> {
@@ -124,35 +176,33 @@ export class Rejoining {
     throw new DatabaseError(`the server at site ${this.#job.from} is read-only`);
   }
 
-  async #discard(found: Surplus): Promise<string> {
-    const [server, signal, { dialect }] = [this.#server, this.#signal, this.#server];
-    const { ranges, files } = found;
+  /** Rejects if discarding the surplus needs consent that the job lacks. */
+  async #keepSurplus({ ranges, files }: Surplus): Promise<void> {
+    const [signal, { dialect }] = [this.#signal, this.#server];
     // After a rebuild the same GTIDs can be used again, but in a new file.
     const { ino, birthtimeMs } = await stat(files[0] ?? "");
     const [id, transactions] = [idOf(ranges, ino, birthtimeMs), count(ranges)];
     const note = `Transactions that only this site had: ${transactions}. To list them:\n${dialect.lister(ranges)} ${files.map((file) => basename(file)).join(" ")}`;
     const keptIn = await this.#kept.copy(id, files, note, signal);
     await this.#kept.requireConsent({ id, transactions, keptIn }, this.#job);
-    // A source that has lost what it sent was restored, perhaps from a dump: equal GTIDs no longer mean equal rows.
-    const { source } = await server.mark();
-    const isRestored =
-      source?.site === this.#job.from && ranges.some(({ origin }) => origin === source.origin);
-    if (dialect.undo === undefined || isRestored) return this.#copy();
+  }
+
+  async #flashBack(found: Surplus): Promise<string> {
+    const [server, signal, { dialect }] = [this.#server, this.#signal, this.#server];
     this.#report("undoing what only this site has");
-    const failure = await dialect.undo(server, found, signal).catch((error: Error) => error);
+    const failure = await dialect.undo?.(server, found, signal).catch((error: Error) => error);
     if (failure instanceof Error) return `${await this.#copy()} (no flashback: ${failure.message})`;
     await server.setMark({ role: "replica" });
     return (await this.#follow()) === "following" ? ", after a flashback" : this.#copy();
   }
 
   /** Nothing can be counted, so the whole directory is kept. `executed` is null if the server does not start. */
-  async #replace(executed: string | null): Promise<string> {
+  async #replace(executed: string | null, reason: string): Promise<string> {
     const [server, kept] = [this.#server, this.#kept];
     const { ino, birthtimeMs } = await stat(server.path("mysql"));
     const found = { id: idOf(executed ?? this.#job.epoch, ino, birthtimeMs), transactions: null };
     await kept.requireConsent({ ...found, keptIn: server.path() }, this.#job).catch((error: Error) => {
-      if (executed === null)
-        error.message = `${server.dialect.name} does not start (see its error log); ${error.message}`;
+      if (executed === null) error.message = `${server.dialect.name} ${reason}; ${error.message}`;
       throw error;
     });
     return this.#copy(async () => {

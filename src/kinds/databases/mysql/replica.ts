@@ -6,6 +6,7 @@ import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { isWithin } from "./gtids.js";
+import { NAMED_CHANNELS } from "./promotion-decision.js";
 import type { Mark, Server } from "./server.js";
 import { isRefusal, quote } from "./session.js";
 import { FILE_BYTES, type State } from "./state.js";
@@ -24,11 +25,7 @@ export function followedSite({ upstream, executed }: State, { source }: Mark): S
 }
 
 export function requireOneChannel({ hasNamedChannel }: State): void {
-  if (hasNamedChannel)
-    throw new DatabaseError(
-      "named replication channels are not supported: use only the default one",
-      "database_setup",
-    );
+  if (hasNamedChannel) throw new DatabaseError(NAMED_CHANNELS, "database_setup");
 }
 
 /** Stops receiving, and applies every whole transaction in the relay log. */
