@@ -1,6 +1,5 @@
 /** Restored and cloned MySQL and MariaDB servers, and intact ones that must not pass for them. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortfall } from "../../../src/core/model/database/history.js";
@@ -124,11 +123,7 @@ for (const mishap of ["purges its logs", "was backed up as a replica"])
   });
 
 paired("a directory that is older than its binary logs elsewhere is recognised", async ({ a, b }) => {
-  const logs = a.file("../logs");
-  await a.kill();
-  const move = 'install -d -o mysql "$1"; cd "$0"; mv binlog.* "$1"; sed -i "s|^.*/|$1/|" "$1/binlog.index"';
-  execFileSync("sh", ["-ec", move, a.keys.data, logs]);
-  appendFileSync(a.keys.config, `log_bin=${logs}/binlog\n`);
+  await a.moveLogs();
   const backup = await a.backUp();
   await a.must(RESUME);
   assert.match(JSON.stringify(await a.database.check(null)), /is outside `data`/);

@@ -1,6 +1,8 @@
 /** Verified TLS and the limit on replies, against real servers. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { appendFileSync, copyFileSync } from "node:fs";
+import { createConnection, createServer } from "node:net";
 import { Session } from "../../../src/kinds/databases/mysql/session.js";
 import { exec, PASSWORD } from "../../e2e/harness/data/mysql-instance.js";
 import { makeCertificates } from "../../support/database-certificates.js";
@@ -57,7 +59,7 @@ const verifies: Play = async ({ a, b, c }) => {
   ] as const) {
     await present(name);
     await until("the replica refuses it", async () => /Last_IO_Error":"[^"]*SSL/.test(await statusOf(b)));
-    await a.must({ kind: "verify" });
+    assert.match(await a.must({ kind: "verify" }), /this server answers/);
     await b.refuses(rejoinJob(a), why);
     assert.match(await b.faults(), /`tls.caFile`, for the name in `hosts.a`/);
   }
@@ -83,6 +85,29 @@ const verifies: Play = async ({ a, b, c }) => {
   await verify(c);
   assert.match(await c.join(a), /after a copy/);
 };
+
+paired(
+  "a certificate that fails does not hide another server at the virtual address",
+  async ({ a, b }, t) => {
+    const top = a.file("../../tls");
+    makeCertificates(top, {}, "mysql");
+    a.config = { ...a.config, tls: { caFile: `${top}/ca.crt` } };
+    await a.reopen();
+    assert.match(await a.must({ kind: "verify" }), /this server answers/);
+    const relay = createServer((near) => {
+      const far = createConnection(b.port, b.host).on("error", () => near.destroy());
+      near
+        .on("error", () => far.destroy())
+        .pipe(far)
+        .pipe(near);
+    }).listen(a.port, "127.0.0.3");
+    t.after(() => void relay.close());
+    await once(relay, "listening");
+    a.address = "127.0.0.3";
+    await a.reopen();
+    await a.refuses({ kind: "verify" }, /another server answers at 127.0.0.3/);
+  },
+);
 
 // Since 11.4, MariaDB does not check the name of a server at 127.0.0.1.
 paired("replication and copies use verified TLS", verifies, undefined, "127.0.0.2");

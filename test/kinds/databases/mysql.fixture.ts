@@ -1,6 +1,6 @@
 /** Real MySQL and MariaDB servers on loopback, each with its driver. */
 import assert from "node:assert/strict";
-import { chmodSync } from "node:fs";
+import { appendFileSync, chmodSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { DataJob } from "../../../src/core/agent/database/job.js";
@@ -29,6 +29,8 @@ export class Site extends Instance {
   readonly port: number;
   config: DatabaseKinds[ProductName];
   database: Database;
+  /** The group's virtual address. */
+  address: string;
 
   constructor(kind: ProductName, bin: string, top: string, id: string, hosts: Hosts) {
     const home = join(top, id);
@@ -44,6 +46,7 @@ export class Site extends Instance {
     const { schema, build } = DATABASE_CONFIGS[kind];
     this.id = siteId(id);
     this.host = host;
+    this.address = host;
     this.port = Number(port);
     this.config = build(schema.parse({ ...this.keys, hosts }));
     this.database = this.#open(hosts, "true");
@@ -54,7 +57,7 @@ export class Site extends Instance {
       group: "shop",
       site: this.id,
       stateDir: this.file("../state"),
-      addresses: [this.host],
+      addresses: [this.address],
       hasLease,
     };
     return openDatabase({ ...this.config, hosts }, place);
@@ -111,6 +114,16 @@ export class Site extends Instance {
     await this.kill();
     this.erase();
     await exec(["cp", "-a", `${backup}/.`, this.keys.data]);
+  }
+
+  /** Moves the binary logs out of `data`, and leaves the server stopped. */
+  async moveLogs(): Promise<void> {
+    const logs = this.file("../logs");
+    await this.kill();
+    const move =
+      'install -d -o mysql "$1"; cd "$0"; mv binlog.* "$1"; sed -i "s|^.*/|$1/|" "$1/binlog.index"';
+    await exec(["sh", "-ec", move, this.keys.data, logs]);
+    appendFileSync(this.keys.config, `log_bin=${logs}/binlog\n`);
   }
 
   async faults(): Promise<string> {

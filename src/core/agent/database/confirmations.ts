@@ -4,7 +4,10 @@
  */
 import type { DataFacts } from "../../model/database/data.js";
 
-/** Positions cannot be compared after a promotion, which may reset them, or for a kind that counts transactions. */
+/**
+ * Positions cannot be compared after a promotion, which may reset them. Those of a kind that counts transactions can
+ * be too low on an intact standby, so its driver asks for the comparison by leaving out the history of a restored one.
+ */
 export function isShortOf({ role, position, history }: DataFacts, confirmed: number): boolean {
   return role !== "primary" && history?.isCounted !== true && position < confirmed;
 }

@@ -1,9 +1,14 @@
 /** Finds what works now, but would surprise clients after a move or a restart. Any of it may be intended. */
 import type { SiteId } from "../../../core/base/ids.js";
 import { differingSettings, listed } from "../differences.js";
+import { fileId } from "./binary-log.js";
 import { immovableEvents } from "./events.js";
 import { isOn, type Server } from "./server.js";
 import type { Row, Session } from "./session.js";
+import type { State } from "./state.js";
+
+/** The evidence of a restore must last until an agent that was down meanwhile has returned. */
+const KEEP_SECONDS = 86_400;
 
 /** The variables that change what a statement does, or whether it is accepted. Each product has only some. */
 const SETTINGS = `lower_case_table_names sql_mode old_mode time_zone character_set_server collation_server
@@ -86,6 +91,22 @@ export async function schedulerCautions(server: Server, variables: Row): Promise
   return [
     "this primary runs no events, although its option file enables them: run `SET GLOBAL event_scheduler = ON`",
   ];
+}
+
+/** What could hide that a restored server has used its lost transactions' GTIDs again. */
+export async function restoreCautions({ logFile }: State, variables: Row): Promise<string[]> {
+  const risk = "so a restored server that takes writes may pass for an intact one";
+  const found: string[] = [];
+  if (logFile !== "" && (await fileId(logFile)) === null)
+    found.push(
+      `${logFile} is encrypted or the agent cannot read it, ${risk}: correct that, or start a restored server only read-only`,
+    );
+  const seconds = Number(variables["binlog_expire_logs_seconds"]);
+  if (seconds > 0 && seconds < KEEP_SECONDS)
+    found.push(
+      `binary logs are deleted after ${seconds} s, ${risk}: set \`binlog_expire_logs_seconds\` to ${KEEP_SECONDS} or more`,
+    );
+  return found;
 }
 
 /** A new primary has no replica at first. */

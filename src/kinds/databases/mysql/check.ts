@@ -11,6 +11,7 @@ import {
   filterCautions,
   readVariables,
   restartCautions,
+  restoreCautions,
   schedulerCautions,
   semiSyncCautions,
 } from "./cautions.js";
@@ -105,7 +106,9 @@ export async function check(server: Server, reportsDown: boolean, isFirst: boole
       await server.requireReadOnlyStart().catch((error: Error) => add(error.message, true));
     const hasDatabase = (await server.contents()) === "database";
     const ours = hasDatabase
-      ? await attempt(server.place.site, false, (session) => checkOwn(server, session, add, signal))
+      ? await attempt(server.place.site, false, (session) =>
+          checkOwn(server, session, add, reportsDown, signal),
+        )
       : null;
     const checkSite = async (site: SiteId, remote: Session): Promise<void> => {
       const theirs = await readState(server, remote, signal);
@@ -139,7 +142,13 @@ export async function check(server: Server, reportsDown: boolean, isFirst: boole
   return faults.sort((one, other) => Number(other.blocks) - Number(one.blocks));
 }
 
-async function checkOwn(server: Server, session: Session, add: Add, signal: AbortSignal): Promise<State> {
+async function checkOwn(
+  server: Server,
+  session: Session,
+  add: Add,
+  isByHand: boolean,
+  signal: AbortSignal,
+): Promise<State> {
   const { dialect } = server;
   const variables = await readVariables(session, signal);
   const { version = "" } = variables;
@@ -186,6 +195,8 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
     ...(await restartCautions(server, required, variables)),
     ...(filter === undefined ? filterCautions(status) : []),
     ...semiSyncCautions(variables),
+    // Nothing is wrong until a restore, so `status` does not repeat these.
+    ...(isByHand ? await restoreCautions(state, variables) : []),
     ...(state.isWritable ? await schedulerCautions(server, variables) : []),
   ])
     add(caution, "caution");

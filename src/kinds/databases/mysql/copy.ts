@@ -4,6 +4,7 @@ import type { SiteId } from "../../../core/base/ids.js";
 import type { Report } from "../driver.js";
 import { hasRoom } from "../kept.js";
 import { run } from "../programs.js";
+import { countShared } from "./binary-log.js";
 import { copyAside, hasOld, moveAside, removeOld } from "./old-data.js";
 import { watcher } from "./progress.js";
 import { ownBytes, requireCopyable, requireSpace } from "./proof.js";
@@ -34,7 +35,13 @@ export async function copy(server: Server, order: Order, signal: AbortSignal): P
     await server.halt(0, signal);
     throw error;
   }
-  await server.setMark({ role: "replica" });
+  await markRebuilt(server);
+}
+
+/** Ends a copy or a flashback, after which all of the server's transactions are the source's. */
+export async function markRebuilt(server: Server): Promise<void> {
+  const state = await server.state();
+  await server.setMark({ role: "replica", trusted: countShared(state, state.logged) });
 }
 
 /** Leaves a running server that may be overwritten. */

@@ -42,6 +42,8 @@ export interface Dialect extends Product {
   readonly sql: Readonly<
     Record<"origin" | "executed" | "replicated" | "unlogged" | "upstreams" | "logEnd" | "replicas", string>
   >;
+  /** The table of the global status variables. */
+  readonly statusTable: string;
   /** The statements that set the source. The `options` lack their prefix. */
   changeSource(options: readonly string[], executed: string): string;
   /** The statements that start a stopped applier without losing the relay log. */

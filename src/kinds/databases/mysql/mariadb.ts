@@ -92,6 +92,7 @@ export const MARIADB: Dialect = {
     logEnd: "SHOW BINLOG STATUS",
     replicas: "SHOW REPLICA HOSTS",
   },
+  statusTable: "information_schema.global_status",
   changeSource: (options, executed) =>
     `${setPosition(executed)};
     CHANGE MASTER TO MASTER_${options.join(", MASTER_")}, MASTER_USE_GTID = slave_pos`,

@@ -41,6 +41,7 @@ export const MYSQL: Dialect = {
     logEnd: "SHOW BINARY LOG STATUS",
     replicas: "SHOW REPLICAS",
   },
+  statusTable: "performance_schema.global_status",
   changeSource: (options) =>
     `CHANGE REPLICATION SOURCE TO SOURCE_${options.join(", SOURCE_")}, SOURCE_AUTO_POSITION = 1, SOURCE_RETRY_COUNT = 86400, GET_SOURCE_PUBLIC_KEY = 1`,
   resume: () => "START REPLICA SQL_THREAD",

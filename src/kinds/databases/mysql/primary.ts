@@ -7,8 +7,9 @@ import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
-import { fileId, isRewritten } from "./binary-log.js";
+import { currentId, isRewritten } from "./binary-log.js";
 import { overdueEvents, suspendEvent } from "./events.js";
+import { isOwnAt } from "./greeting.js";
 import { isWithin } from "./gtids.js";
 import { beforeTestWrite, historyOf } from "./history.js";
 import { decidePromotion } from "./promotion-decision.js";
@@ -101,9 +102,9 @@ async function hold(
 }
 
 async function markPrimary(server: Server, logFile: string): Promise<void> {
-  const { source, position: _, isRewritten: _accepted, ...lasting } = await server.mark();
+  const { source, position: _, isRewritten: _accepted, trusted: _trusted, ...lasting } = await server.mark();
   server.isOpened = true;
-  const openedIn = await fileId(logFile);
+  const openedIn = await currentId(server, server.sql, logFile);
   await server.setMark({ ...lasting, role: "primary", openedIn, ...(source && { predecessor: source }) });
 }
 
@@ -145,14 +146,18 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
   await server.sql.run(WRITE, signal);
   const host = place.addresses[0]?.split("/")[0];
   if (host === undefined) return "a test write was committed locally";
-  const found = await server
-    .remote({ ...addressOf(config, place.site), host }, (session) => readState(server, session, signal))
-    // The account need not be valid at that address, and the check reports a bad certificate.
-    .catch((error: Error) =>
-      isRefusal(error) || tlsRemedy(error, place.site) ? null : Promise.reject(error),
-    );
-  if (found !== null && found.origin !== origin) throw new DatabaseError(`another server answers at ${host}`);
-  return `a test write was committed locally, and ${found === null ? "a" : "this"} server answers at ${host}`;
+  const address = { ...addressOf(config, place.site), host };
+  const isOwn = await server
+    .remote(address, async (session) => (await readState(server, session, signal)).origin === origin)
+    .catch(async (error: Error): Promise<boolean | "unknown"> => {
+      // The check reports a bad certificate, which need not stop clients.
+      if (tlsRemedy(error, place.site) !== null) return isOwnAt(server, address, signal);
+      // The account need not be valid at that address.
+      if (isRefusal(error)) return "unknown";
+      throw error;
+    });
+  if (isOwn === false) throw new DatabaseError(`another server answers at ${host}`);
+  return `a test write was committed locally, and ${isOwn === true ? "this" : "a"} server answers at ${host}`;
 }
 
 export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {

@@ -7,7 +7,7 @@ import { silent } from "../driver.js";
 import { addressOf } from "../hosts.js";
 import { fingerprintOf } from "./binary-log.js";
 import { needsExamining } from "./errant.js";
-import { isWithin } from "./gtids.js";
+import { countByOrigin, isWithin } from "./gtids.js";
 import { activityOf, historyOf, lacksOwn } from "./history.js";
 import { hasOld } from "./old-data.js";
 import { followedSite } from "./replica.js";
@@ -45,6 +45,8 @@ export class Reader {
   #receivingSinceMs: number | null = null;
   /** The last reading while it was receiving. `link` changes with each rejoin. */
   #applied = { link: "", executed: "", position: 0 };
+  /** The most transactions of its source that this replica has been seen with. */
+  #mostApplied: { readonly origin: string; readonly count: number } | null = null;
 
   constructor(server: Server) {
     this.#server = server;
@@ -66,6 +68,7 @@ export class Reader {
     const mark = await server.mark();
     if (mark.role === "rebuilding") {
       this.#receivingSinceMs = null;
+      this.#mostApplied = null;
       const isKept = !mark.hasOldFiles && (await hasOld(server));
       const where = isKept ? `; the old database is in ${server.path(OLD)}` : "";
       return silent("stopped", `a flashback or copy has not finished${where}`);
@@ -81,11 +84,14 @@ export class Reader {
     const applyMs = this.#applyMs(state);
     const history = historyOf(state, mark);
     this.logFile = state.logFile;
+    // A failed sample must not keep a standby from taking over. A rejoin takes another, and insists on it.
+    const hasOldTables = await server.oldTables.areFound(this.#session, state).catch(() => false);
     if (isWritable) this.#writableOn = this.#session.connections;
     // Neither the agent nor a restart has made it read-only. As a standby, it would be promoted again.
     const isClosedByHand =
       server.isOpened && mark.role === "primary" && this.#writableOn === this.#session.connections;
     if (isWritable || ((mark.role === "held" || isClosedByHand) && upstream === null)) {
+      this.#mostApplied = null;
       const followers = (await Promise.all(this.#peers.map((peer) => this.#follower(peer, state)))).flat();
       // A test write may have begun since the mark was read.
       const activity = activityOf(state, await server.mark());
@@ -102,17 +108,18 @@ export class Reader {
         holdsCommits: !isWritable && !isClosedByHand,
       };
     }
-    const hasGap = await this.#hasGap(state, mark);
+    const gap = hasOldTables
+      ? "its tables are older than its binary log"
+      : (await this.#hasGap(state, mark)) && "it lacks transactions from its own time as the primary";
     // A rejoin that has yet to remove the old database must be repeated.
-    const following = hasGap || (await hasOld(server)) ? undefined : followedSite(state, mark);
-    const problem = hasGap
-      ? "it lacks transactions from its own time as the primary"
-      : problemOf(state, mark);
+    const following = gap || (await hasOld(server)) ? undefined : followedSite(state, mark);
+    const problem = gap || problemOf(state, mark);
     return {
       role: "standby",
       timeline: (upstream ?? mark.source)?.site ?? "none",
       position: this.#position(state, mark),
-      history,
+      // Without a history, the core compares its position with what it has confirmed (confirmations.ts).
+      ...(!this.#hasGoneBack(state, mark) && { history }),
       applyMs,
       ...(following && { following }),
       ...(problem && { problem }),
@@ -153,6 +160,16 @@ export class Reader {
     peer.isAsked = true;
     peer.state = await readState(this.#server, peer.session).catch(() => null);
     peer.isAsked = false;
+  }
+
+  /** Whether this replica lacks transactions that it had applied. A crash takes none of those, but a restore does. */
+  #hasGoneBack(state: State, mark: Mark): boolean {
+    const [most, counts, origin] = [this.#mostApplied, countByOrigin(state.executed), mark.source?.origin];
+    const isShort = most !== null && (counts.get(most.origin) ?? 0) < most.count;
+    if (isShort && origin === most.origin) return true;
+    if (origin === undefined || followedSite(state, mark) === undefined) return isShort;
+    this.#mostApplied = { origin, count: counts.get(origin) ?? 0 };
+    return false;
   }
 
   /** After a crash, MariaDB knows its GTIDs, but not where they were in the source's log. */

@@ -17,6 +17,8 @@ export interface Comparison {
   readonly hasGap: boolean;
   /** Some of its GTIDs stand for other rows than they do at the source. */
   readonly hasReusedGtids: boolean | "unknown";
+  /** Its agent has managed it as the primary, or as a replica that has only what its sources sent. */
+  readonly isAccountedFor: boolean;
   /** An earlier rejoin is waiting for consent. */
   readonly isWaiting: boolean;
   /**
@@ -53,13 +55,18 @@ export function decideRejoin(facts: RejoinFacts): RejoinDecision {
       return { action: "replace", reason: "does not start (see its error log)" };
     case "following":
       return { action: "stay", reason: "follows the source already" };
+    case "compared":
+      break;
   }
-  if (facts.hasReusedGtids === true) return { action: "replace", reason: "has used GTIDs twice" };
+  if (facts.hasReusedGtids === true)
+    return { action: "replace", reason: "has GTIDs that stand for other rows" };
+  if (facts.hasReusedGtids === "unknown")
+    return { action: "replace", reason: "lacks the binary log that would rule out a restore" };
 
   const isRelated = !facts.hasGap && (facts.isComparable || (facts.isBlank && facts.pointsAtSource));
   if (!isRelated) {
     // An older copy has nothing of its own, but as a replica it would skip the transactions that it has forgotten.
-    const isOlderCopy = facts.hasReusedGtids === false && !facts.isBlank && facts.surplus === "none";
+    const isOlderCopy = facts.isAccountedFor && !facts.isBlank && facts.surplus === "none";
     return isOlderCopy && !facts.isWaiting
       ? { action: "copy", reason: "is an older copy of the source" }
       : { action: "replace", reason: "cannot be compared with the source" };

@@ -7,9 +7,9 @@ import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
-import { filesBeyond, hasReusedGtids } from "./binary-log.js";
+import { countShared, filesBeyond, hasReusedGtids } from "./binary-log.js";
 import { requireDistinct } from "./check.js";
-import { copy } from "./copy.js";
+import { copy, markRebuilt } from "./copy.js";
 import type { Surplus } from "./dialect.js";
 import { FORGOTTEN, forget, forgetErrant } from "./errant.js";
 import { count, isComparable, isWithin, surplus } from "./gtids.js";
@@ -90,7 +90,10 @@ export class Rejoining {
     requireDistinct(before, theirs, from);
     requireOneChannel(before);
     await server.stop(0, signal);
-    const [readOnly, mark] = [await server.start(signal), await server.mark()];
+    const readOnly = await server.start(signal);
+    if (await server.oldTables.areFound(server.sql, readOnly))
+      await server.setMark({ role: "replica", isRewritten: true });
+    const mark = await server.mark();
     const hasGap = mark.source?.site === from && lacksOwn(readOnly, mark, theirs);
     // A server that has just started shows its old position, and a running receiver, until the source refuses it.
     if (wasRunning && !hasGap && followedSite(readOnly, mark) === from) return { server: "following" };
@@ -108,6 +111,10 @@ export class Rejoining {
     const { executed, origin } = state;
     const known = (await this.#readSource()).executed;
     const ranges = surplus(executed, known);
+    const { source, openedIn } = mark;
+    const hasReused = await hasReusedGtids(server, state, known, signal);
+    if (hasReused === false && source === undefined)
+      await server.setMark({ ...mark, trusted: countShared(state, known) });
     const status = upstream?.status ?? {};
     return {
       server: "compared",
@@ -115,11 +122,11 @@ export class Rejoining {
       pointsAtSource: upstream?.site === from || status["Source_Server_Id"] === sourceId,
       isComparable: isComparable(executed, known, origin),
       hasGap,
-      hasReusedGtids: (await hasReusedGtids(server, state, known, signal)) ?? "unknown",
+      hasReusedGtids: hasReused,
+      isAccountedFor: source ? isWithin(executed, source.executed, source.origin) : Boolean(openedIn),
       isWaiting: (await this.#kept.last())?.isWaiting === true,
       surplus: ranges.length === 0 ? "none" : "unexamined",
-      isSourceRestored:
-        mark.source?.site === from && ranges.some((one) => one.origin === mark.source?.origin),
+      isSourceRestored: source?.site === from && ranges.some((one) => one.origin === source.origin),
       hasFlashback: server.dialect.undo !== undefined,
       refusal: "none",
       executed,
@@ -147,18 +154,10 @@ export class Rejoining {
       return this.#act({ ...found, files, surplus: files.length === 0 ? "purged" : "logged" });
     }
     if (found.refusal === "none") await stopReplica(server, true, signal);
-    switch (action) {
-      case "copy":
-        return this.#copy();
-      case "replace":
-        return this.#replace(found.executed, reason);
-      case "discard":
-        await this.#keepSurplus(found);
-        return this.#copy();
-      case "flashback":
-        await this.#keepSurplus(found);
-        return this.#flashBack(found);
-    }
+    if (action === "copy") return this.#copy();
+    if (action === "replace") return this.#replace(found.executed, reason);
+    await this.#keepSurplus(found);
+    return action === "flashback" ? this.#flashBack(found) : this.#copy();
   }
 
   async #joinAfterReset(): Promise<string> {
@@ -192,7 +191,7 @@ export class Rejoining {
     this.#report("undoing what only this site has");
     const failure = await dialect.undo?.(server, found, signal).catch((error: Error) => error);
     if (failure instanceof Error) return `${await this.#copy()} (no flashback: ${failure.message})`;
-    await server.setMark({ role: "replica" });
+    await markRebuilt(server);
     return (await this.#follow()) === "following" ? ", after a flashback" : this.#copy();
   }
 
@@ -202,7 +201,7 @@ export class Rejoining {
     const { ino, birthtimeMs } = await stat(server.path("mysql"));
     const found = { id: idOf(executed ?? this.#job.epoch, ino, birthtimeMs), transactions: null };
     await kept.requireConsent({ ...found, keptIn: server.path() }, this.#job).catch((error: Error) => {
-      if (executed === null) error.message = `${server.dialect.name} ${reason}; ${error.message}`;
+      error.message = `${server.dialect.name} ${reason}; ${error.message}`;
       throw error;
     });
     return this.#copy(async () => {

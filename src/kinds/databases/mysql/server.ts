@@ -16,6 +16,7 @@ import { run } from "../programs.js";
 import { Service } from "../service.js";
 import { clientTls, type DatabaseTls } from "../tls.js";
 import type { Dialect } from "./dialect.js";
+import { OldTables } from "./old-tables.js";
 import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
 import { readState, type State } from "./state.js";
 
@@ -45,8 +46,10 @@ export interface Mark {
   readonly position?: number;
   /** The `source` that it had before it became the primary. */
   readonly predecessor?: Mark["source"];
-  /** The id of the binary log that it was writing when the agent last let it take writes. */
+  /** The id of a binary log, if possible the last, of the process that the agent last let take writes. */
   readonly openedIn?: string | null;
+  /** So many of the server's own GTIDs are known to mean the same at the source. A rejoin may erase the evidence. */
+  readonly trusted?: number;
   /** Its GTIDs have been found not to describe its tables. Further starts or a purge could hide that again. */
   readonly isRewritten?: true;
   /** What only it has logged was examined, and may have changed data. The evidence for that does not always last. */
@@ -93,6 +96,7 @@ export class Server extends Service {
   readonly others: readonly SiteId[];
   /** For jobs. */
   readonly sql: Session;
+  readonly oldTables: OldTables = new OldTables(this);
   /** This process has let it take writes, and has not stopped it since. On a full disk, the mark may be outdated. */
   isOpened = false;
   #options: { readonly atMs: number; readonly values: Row } | null = null;

@@ -1,9 +1,10 @@
-/** Work outside a switch: scheduled events, and the agent's settings that somebody else has changed. */
+/** Work outside a switch: scheduled events, a rotated log, and the agent's settings that somebody else has changed. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/database/data.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { listed } from "../differences.js";
+import { rotatedId } from "./binary-log.js";
 import { changedStatuses, eventsToResume, resumeEvent, storeStatuses } from "./events.js";
 import { followedSite } from "./replica.js";
 import { isOn, type Server } from "./server.js";
@@ -69,9 +70,16 @@ export class Upkeep {
     if (mark.role !== undefined && (await server.lacksSeal()))
       return [() => server.seal().then(() => "it starts read-only again")];
     if (state.isWritable) {
-      const events =
-        mark.role === "primary" ? await eventsToResume(server, session, this.#source, signal) : [];
-      return events.map((event) => () => resumeEvent(server, event, signal));
+      if (mark.role !== "primary") return [];
+      const events = await eventsToResume(server, session, this.#source, signal);
+      const tasks = events.map((event) => () => resumeEvent(server, event, signal));
+      const openedIn = mark.openedIn && (await rotatedId(server, session, state, mark.openedIn, signal));
+      if (openedIn)
+        tasks.push(async () => {
+          await server.setMark({ ...(await server.mark()), openedIn });
+          return "it is recorded which binary log the primary writes";
+        });
+      return tasks;
     }
     if (mark.role !== "replica") return [];
     const tasks: Task[] = [];
