@@ -21,7 +21,7 @@ interface Header {
   readonly isAfterStart: boolean;
 }
 
-/** Null: the file is gone, encrypted or unreadable. */
+/** A binary log's header; null if the file is gone, encrypted or unreadable. */
 async function headerOf(file: string): Promise<Header | null> {
   const bytes = await readPart(file, 0, STARTED_AT + 4).catch(() => null);
   if (bytes?.[0] !== PLAIN) return null;
@@ -34,7 +34,7 @@ async function filesOf(session: Session, { logFile }: State, signal: AbortSignal
   return names.map((name) => join(dirname(logFile), name));
 }
 
-/** The GTIDs that are neither in this file nor in a later one. Null: a crash has left it without that list. */
+/** The GTIDs that are neither in this file nor in a later one. Null: a crash cut off the file's list. */
 async function gtidsBefore(
   { sql, dialect }: Server,
   file: string,

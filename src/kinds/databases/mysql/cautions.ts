@@ -69,7 +69,7 @@ export async function differences(
   const scheduler = isOn((await server.options())["event_scheduler"]) ? "ON" : ours["event_scheduler"];
   const promoted = asClientsSee({ ...ours, event_scheduler: scheduler });
   const settings = differingSettings(SETTINGS, promoted, asClientsSee(theirs), site);
-  // It is SQL, which may hold a secret.
+  // The value is not shown, because it is SQL and may hold a secret.
   if (ours["init_connect"] !== theirs["init_connect"]) settings.push("init_connect differs");
   if (settings.length > 0)
     found.push(
@@ -85,7 +85,7 @@ export async function differences(
   return found;
 }
 
-/** A promotion turns the scheduler on last, and may have been interrupted. */
+/** Finds a scheduler that is off: a promotion turns it on last, and may have been interrupted. */
 export async function schedulerCautions(server: Server, variables: Row): Promise<string[]> {
   if (isOn(variables["event_scheduler"]) || !isOn((await server.options())["event_scheduler"])) return [];
   return [
@@ -109,7 +109,7 @@ export async function restoreCautions({ logFile }: State, variables: Row): Promi
   return found;
 }
 
-/** A new primary has no replica at first. */
+/** Finds settings with which a new primary, which has no replica at first, would hold its commits. */
 export function semiSyncCautions(variables: Row): string[] {
   const prefixes = { rpl_semi_sync_master: "slave", rpl_semi_sync_source: "replica" };
   return Object.entries(prefixes).flatMap(([prefix, replica]) => {
@@ -119,7 +119,7 @@ export function semiSyncCautions(variables: Row): string[] {
   });
 }
 
-/** SET GLOBAL and CHANGE REPLICATION FILTER leave no trace in the option file. */
+/** Finds filters that SET GLOBAL or CHANGE REPLICATION FILTER has set, which the option file does not show. */
 export function filterCautions(status: Row = {}): string[] {
   const filters = Object.keys(status).filter((name) => name.startsWith("Replicate_") && status[name] !== "");
   if (filters.length === 0) return [];

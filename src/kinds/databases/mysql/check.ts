@@ -38,7 +38,7 @@ const CHECK_MS = DATABASE_SLOW_QUERY_MS_MAX;
 
 type Add = (message: string, blocks?: boolean | "caution") => void;
 
-/** It counts a tcp check as a failed connection. */
+/** Whether the server would block the hosts that run tcp checks, which it counts as failed connections. */
 export function blocksHosts({ skip_name_resolve, max_connect_errors = "100" }: Row): boolean {
   return !isOn(skip_name_resolve) && Number(max_connect_errors) < 1e9;
 }
@@ -65,7 +65,7 @@ export async function check(server: Server, reportsDown: boolean, isFirst: boole
     });
   const { config, dialect } = server;
   const signal = abortAfter(CHECK_MS);
-  /** Null: it did not finish. `isUp`: the server is known to run, even if it does not answer. */
+  /** Runs `look` at a site; null if that fails. `isUp`: the server is known to run, even if it does not answer. */
   const attempt = async <T>(
     site: SiteId,
     isUp: boolean,

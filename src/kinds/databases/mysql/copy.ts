@@ -82,7 +82,7 @@ async function erase(server: Server, signal: AbortSignal): Promise<void> {
 
 /** Starts a new database that has only the agent's account. */
 async function startEmpty(server: Server, keep: Order["keep"], signal: AbortSignal): Promise<void> {
-  // It is created in a directory of its own, because the host's files would be in the way.
+  // The database is created in a directory of its own, because the host's files would be in the way.
   const draft = server.path(`.new-${randomUUID().slice(0, 8)}`);
   const command = [
     ...(await server.dialect.initialize(server, `${draft}.sql`)),

@@ -31,7 +31,7 @@ export interface Dialect extends Product {
   readonly readOnly: string;
   /** Required variables, besides the common ones. */
   readonly settings: Row;
-  /** What the other sites need. */
+  /** The privileges that the other sites' agents and replicas need here. */
   readonly grants: readonly string[];
   /** Queries that list what is amiss, each with the message that the list completes. */
   readonly hazards: readonly (readonly [query: string, message: string])[];
@@ -63,7 +63,7 @@ export interface Dialect extends Product {
   readonly plugin?: string;
   /** The storage engines whose rows `copy` takes along. */
   readonly engines: readonly string[];
-  /** Whether `copy` also replaces existing data. It then marks the directory itself. */
+  /** Whether `copy` also replaces existing data. If so, `copy` marks the directory itself. */
   readonly copiesInPlace: boolean;
   /** Rejects unless the programs of `copy` can log in, and work with that server. */
   proveTools(server: Server, from: SiteId, source: Session, signal: AbortSignal): Promise<void>;

@@ -40,7 +40,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     cautions: [],
   };
   #isReadingLog = false;
-  /** As the agent last said. Only its trial writes show a quota. */
+  /** What the agent last said of the disk: only the agent's trial writes show a full quota. */
   #hasDiskFailed = false;
   /** The last reading that showed its role. */
   #known: DataFacts | null = null;
@@ -102,7 +102,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   async whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
     this.#hasDiskFailed = hasDiskFailed;
     if (hasDiskFailed) throw new DatabaseError("only a transaction could show that it still takes writes");
-    return this.#reader.writes.whyNone();
+    return this.#reader.writes.writeFailure();
   }
 
   async directories(): Promise<readonly string[]> {

@@ -70,7 +70,7 @@ function mayRepeatStatement({ upstream }: State): boolean {
   return statement !== undefined && !isHarmless(statement);
 }
 
-/** The same holds for rows without transactions, and START REPLICA or a restart erases the error that shows it. */
+/** MariaDB cannot roll back rows of tables without transactions either, and a restart erases the error about them. */
 async function mayRepeatRows(server: Server, { upstream }: State, signal: AbortSignal): Promise<boolean> {
   if (server.config.kind !== "mariadb" || upstream === null) return false;
   const tables = `SELECT 1 FROM information_schema.tables WHERE engine IN ('MyISAM', 'Aria', 'MEMORY')
@@ -88,14 +88,14 @@ async function reset(server: Server, { logFile, logged }: State, gtids: string):
     .finally(() => server.shell("releasing a number", 'rm -f "$1" || :', [reserved]));
 }
 
-/** It takes no signal, because a cancelled job must not leave the server without its GTIDs or its applier. */
+/** Completes a reset. No signal can cancel this: the server must not stay without its GTIDs or its applier. */
 async function finish(server: Server): Promise<void> {
   const { reset: due, ...mark } = await server.mark();
   if (due === undefined) return;
   const state = await server.state();
   const isStopped = state.upstream?.isApplying !== true;
   if (isStopped && state.logged === "" && due.gtids !== "") await reset(server, state, due.gtids);
-  // It has gone on without its GTIDs, and may have applied transactions twice.
+  // The server has gone on without its GTIDs, and may have applied transactions twice.
   else if (!isWithin(due.gtids, state.executed))
     return server.setMark({ role: "replica", isRewritten: true });
   if (due.resumes && isStopped && state.upstream !== null && !mayRepeatStatement(state))

@@ -50,7 +50,7 @@ async function storedStatuses({ place }: Server): Promise<Row> {
   try {
     return { ...JSON.parse(json ?? "{}") };
   } catch {
-    // A replica writes it again, and a primary's check names the events.
+    // A replica writes the file again, and a primary's check names the events.
     return {};
   }
 }
@@ -76,7 +76,7 @@ export async function storeStatuses({ place }: Server, statuses: Row): Promise<s
   return "it is recorded which events the primary runs";
 }
 
-/** Null: a person must decide. A one-time event that is due may already have run. */
+/** The event with its former status; null if a person must decide, as for a one-time event that may have run. */
 function withStatus(event: Event, statuses: Row): Event | null {
   const status = statuses[keyOf(event)];
   const isCertain = status === "DISABLED" || (status === "ENABLED" && event.isPast !== "1");
@@ -95,7 +95,7 @@ export async function eventsToResume(
   const resumable = (statuses: Row): Event[] => events.flatMap((event) => withStatus(event, statuses) ?? []);
   const known = resumable(await storedStatuses(server));
   if (known.length > 0 || former === undefined) return known;
-  // The others were changed just before the move.
+  // Events without a stored status were changed just before the move, so the former primary is asked.
   return resumable(await server.remote(former, (session) => statusesAt(session, signal)).catch(() => ({})));
 }
 
@@ -142,7 +142,7 @@ function namesOf(events: readonly Event[]): string {
   return listed(events.map(({ db, name }) => `${db}.${name}`));
 }
 
-/** For a primary's check. */
+/** Names the events that did not move with this primary. */
 export async function strandedEvents(server: Server, own: Session, signal: AbortSignal): Promise<string[]> {
   const stored = await storedStatuses(server);
   const events = (await readEvents(own, signal)).filter(
@@ -154,7 +154,7 @@ export async function strandedEvents(server: Server, own: Session, signal: Abort
   ];
 }
 
-/** For a replica's check. */
+/** Names the events that would stop after a move to this replica. */
 export async function immovableEvents(
   server: Server,
   own: Session,

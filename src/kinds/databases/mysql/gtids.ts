@@ -28,7 +28,7 @@ function parse(gtids: string): Range[] {
   return ranges;
 }
 
-/** Without the entries that a later one stands for. */
+/** The ranges of these GTIDs, except those that a later entry stands for. */
 export function latest(gtids: string): Range[] {
   return parse(gtids).filter(
     (one, _, all) =>

@@ -63,7 +63,7 @@ function gtidOf(event: Buffer): [stream: string, number: number] {
     : [event.toString("hex", BODY + 1, BODY + 17), Number(event.readBigUInt64LE(BODY + 17))];
 }
 
-/** Empty for any other event, such as one with rows. */
+/** The statement of a query or a commit; empty for any other event, such as one with rows. */
 function statementOf(event: Buffer): string {
   if (event[TYPE] !== QUERY) return event[TYPE] === XID ? "COMMIT" : "";
   const [schemaBytes, statusBytes] = [event.readUInt8(BODY + 8) + 1, event.readUInt16LE(BODY + 11)];

@@ -12,7 +12,10 @@ import { removeOld } from "./old-data.js";
 import type { Server } from "./server.js";
 import { quote } from "./session.js";
 
-/** The server adds the privilege to grants of SUPER from before 10.5.2. Its own list shows that, but lacks roles. */
+/**
+ * Finds the accounts and roles with READ_ONLY ADMIN. The server adds that privilege to grants of SUPER from before
+ * 10.5.2; `user_privileges` shows this, but lacks roles.
+ */
 const PASSES_READ_ONLY = `SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE (
   BINARY CONCAT("'", user, "'@'", host, "'") IN (SELECT BINARY grantee FROM information_schema.user_privileges WHERE privilege_type = 'READ_ONLY ADMIN')
   OR CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << IF(JSON_VALUE(priv, '$.version_id') >= 100502, 33, 15))`;
@@ -118,7 +121,7 @@ export const MARIADB: Dialect = {
   copiesInPlace: false,
 
   async renewOrigin(server, signal) {
-    // It would serve a replica from this position, which may have passed what the restore has lost.
+    // The server would serve a replica from `gtid_slave_pos`, which may have passed what the restore has lost.
     await server.sql.run(setPosition((await server.state(signal)).executed), signal);
     return { serverId: `${randomInt(2 ** 30, 2 ** 31)}` };
   },

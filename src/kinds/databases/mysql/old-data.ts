@@ -17,7 +17,7 @@ export async function moveAside(server: Server): Promise<void> {
   await server.shell("setting the old database aside", move, await server.dataFiles());
 }
 
-/** For a server that overwrites its own files. What it cannot read is no part of its database. */
+/** Keeps the old database of a server that overwrites its files. A file that it cannot read is no part of that. */
 export async function copyAside(server: Server, signal: AbortSignal): Promise<void> {
   await server.halt(0, signal);
   const script = `mkdir ${OLD}; for f; do [ ! -r "$f" ] || cp -aH --reflink=auto -- "$f" ${OLD}; done; sync -f ${OLD}`;

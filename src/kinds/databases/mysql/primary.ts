@@ -20,7 +20,7 @@ import { isStreaming, readState, type State } from "./state.js";
 import { tlsRemedy } from "./tls.js";
 
 const CATCH_UP_MS = 4000;
-/** It gets a GTID and is replicated, although there is no such view. */
+/** The test write. This statement gets a GTID and is replicated, although there is no such view. */
 const WRITE = "DROP VIEW IF EXISTS mysql.pointsman_test_write";
 
 async function startSource(server: Server, signal: AbortSignal): Promise<State> {
@@ -126,7 +126,7 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
       { signal },
     );
     const events = "SET GLOBAL event_scheduler = ON";
-    // Without the signal, so that it cannot overtake the stop that cancels this job.
+    // This statement is awaited despite the signal, so that it cannot overtake the stop that cancels this job.
     await server.sql.run(
       `SET GLOBAL read_only = OFF${runsEvents && overdue.length === 0 ? `; ${events}` : ""}`,
     );

@@ -27,15 +27,15 @@ interface Peer {
   readonly site: SiteId;
   readonly session: Session;
   isAsked: boolean;
-  /** Its last answer; null: unknown. */
+  /** The last answer of that site's server; null: unknown. */
   state: State | null;
 }
 
 export class Reader {
   readonly writes: Writes;
-  /** The binary log that it wrote when it last answered. */
+  /** The binary log that the server was writing when it last answered. */
   logFile = "";
-  /** The connection on which it was last seen writable. */
+  /** The connection on which the server was last seen writable. */
   #writableOn: number | null = null;
   readonly #server: Server;
   readonly #session: Session;
@@ -43,7 +43,7 @@ export class Reader {
   /** The earlier readings whose transactions are not all applied yet. */
   readonly #backlog: { readonly atMs: number; readonly received: string }[] = [];
   #receivingSinceMs: number | null = null;
-  /** The last reading while it was receiving. `link` changes with each rejoin. */
+  /** The last reading at which the replica was receiving. `link` changes with each rejoin. */
   #applied = { link: "", executed: "", position: 0 };
   /** The most transactions of its source that this replica has been seen with. */
   #mostApplied: { readonly origin: string; readonly count: number } | null = null;
@@ -87,7 +87,7 @@ export class Reader {
     // A failed sample must not keep a standby from taking over. A rejoin takes another, and insists on it.
     const hasOldTables = await server.oldTables.areFound(this.#session, state).catch(() => false);
     if (isWritable) this.#writableOn = this.#session.connections;
-    // Neither the agent nor a restart has made it read-only. As a standby, it would be promoted again.
+    // Neither the agent nor a restart has made the server read-only. As a standby, it would be promoted again.
     const isClosedByHand =
       server.isOpened && mark.role === "primary" && this.#writableOn === this.#session.connections;
     if (isWritable || ((mark.role === "held" || isClosedByHand) && upstream === null)) {
@@ -138,7 +138,7 @@ export class Reader {
       upstream?.site === this.#server.place.site ? Math.min(upstream.position, own.position) : 0;
     const [from = 0, to = 0] = [position, own.position].map((one) => one - (one % FILE_BYTES));
     if (from === to || position === 0) return [{ site, position }];
-    // It is in an earlier file, and only the source knows how much shorter than FILE_BYTES those are.
+    // The replica is in an earlier file, and only the source knows how much shorter than FILE_BYTES those are.
     const [files = []] = await this.#session.run("SHOW BINARY LOGS").catch(() => []);
     const unused = files
       .filter(({ Log_name }) => positionOf(Log_name) >= from && positionOf(Log_name) < to)

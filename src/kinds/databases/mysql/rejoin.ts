@@ -103,7 +103,7 @@ export class Rejoining {
   /** Stops replication first, so that the server's GTIDs stand still. */
   async #compare({ upstream }: State, mark: Mark, sourceId: string, hasGap: boolean): Promise<Compared> {
     const [server, signal, { from }] = [this.#server, this.#signal, this.#job];
-    // What it has received from an earlier source may exist nowhere else.
+    // What the server has received from an earlier source may exist nowhere else.
     if (upstream !== null && !isWithin(upstream.received, (await this.#readSource()).executed))
       await applyAll(server, signal);
     await stopReplica(server, false, signal);

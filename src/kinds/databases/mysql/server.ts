@@ -42,7 +42,7 @@ export interface Mark {
   readonly hasOldFiles?: boolean;
   /** The source, at a time when it had everything that this server had. */
   readonly source?: { readonly site: SiteId; readonly origin: string; readonly executed: string };
-  /** How far it had got in that source's log when it was detached. */
+  /** How far the server had got in that source's log when it was detached. */
   readonly position?: number;
   /** The `source` that it had before it became the primary. */
   readonly predecessor?: Mark["source"];
@@ -50,9 +50,9 @@ export interface Mark {
   readonly openedIn?: string | null;
   /** So many of the server's own GTIDs are known to mean the same at the source. A rejoin may erase the evidence. */
   readonly trusted?: number;
-  /** Its GTIDs have been found not to describe its tables. Further starts or a purge could hide that again. */
+  /** The server's GTIDs do not describe its tables. Further starts or a purge could hide that again. */
   readonly isRewritten?: true;
-  /** What only it has logged was examined, and may have changed data. The evidence for that does not always last. */
+  /** What only this server has logged may have changed data. The evidence for that does not always last. */
   readonly hasOwnChanges?: true;
   /** An unfinished reset of the binary log: the GTIDs that it must keep, and whether the applier is to run again. */
   readonly reset?: { readonly gtids: string; readonly resumes: boolean };
@@ -94,10 +94,10 @@ export class Server extends Service {
   readonly config: MysqlConfig;
   readonly place: DatabasePlace;
   readonly others: readonly SiteId[];
-  /** For jobs. */
+  /** The session that jobs use. */
   readonly sql: Session;
   readonly oldTables: OldTables = new OldTables(this);
-  /** This process has let it take writes, and has not stopped it since. On a full disk, the mark may be outdated. */
+  /** This process has opened the server, and has not stopped it since. On a full disk, the mark may be outdated. */
   isOpened = false;
   #options: { readonly atMs: number; readonly values: Row } | null = null;
 
@@ -116,7 +116,7 @@ export class Server extends Service {
     ).bytes.toString();
   }
 
-  /** By default through this server's socket. `name`: what the certificate must have. */
+  /** A session at `at`, or else through this server's socket. `name`: the name that the certificate must have. */
   session(at?: HostPort, name = at?.host): Session {
     const { tls } = this.config;
     return new Session(`${this.dialect.name}${at ? ` at ${at.host}` : ""}`, async () => ({
@@ -198,7 +198,7 @@ export class Server extends Service {
     this.#options = null;
   }
 
-  /** The operator's own option file may still make it start read-only. */
+  /** Removes `readOnlyFile`. The operator's own option file may still make the server start read-only. */
   async allowWritableStart(): Promise<void> {
     const { readOnlyFile } = this.config;
     if (readOnlyFile !== undefined) await rm(readOnlyFile, { force: true });
@@ -301,7 +301,7 @@ export class Server extends Service {
     );
   }
 
-  /** Makes it read-only, or kills it if that takes too long, as it can behind a running statement. */
+  /** Makes the server read-only, or kills it if that takes too long, as it can behind a running statement. */
   async stop(graceMs: number, signal: AbortSignal): Promise<string> {
     this.isOpened = false;
     if (!(await exists(this.path()))) return "there is no database";

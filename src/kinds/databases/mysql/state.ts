@@ -12,7 +12,7 @@ export const FILE_BYTES = LOG_FILE_BYTES;
 
 export interface State {
   readonly id: string;
-  /** Its name in GTIDs. */
+  /** The server's name in GTIDs. */
   readonly origin: string;
   readonly isWritable: boolean;
   readonly executed: string;
@@ -30,7 +30,7 @@ export interface State {
 }
 
 export interface Upstream {
-  /** Undefined: `hosts` does not have its address. */
+  /** The source's site; undefined if `hosts` does not have the source's address. */
   readonly site: SiteId | undefined;
   readonly isReceiving: boolean;
   readonly isApplying: boolean;

@@ -6,13 +6,13 @@ import { expiryProblem } from "../tls.js";
 import type { MysqlConfig, Server } from "./server.js";
 import { codeOf, quote, type Row } from "./session.js";
 
-/** By the last word of the options that name them. An empty path stands for no file. */
+/** The TLS files, each with the last word of the options that name it. An empty path stands for no file. */
 function filesOf({ tls }: MysqlConfig): [string, string][] {
   if (tls === undefined) return [];
   return Object.entries({ ca: tls.caFile ?? "", cert: tls.certFile ?? "", key: tls.keyFile ?? "" });
 }
 
-/** For `Dialect.changeSource`. */
+/** The TLS options for `Dialect.changeSource`. */
 export function streamOptions(config: MysqlConfig): string[] {
   const files = filesOf(config).map(([word, path]) => `SSL_${word} = ${quote(path)}`);
   return config.tls ? [...files, "SSL_VERIFY_SERVER_CERT = 1"] : [];
@@ -25,7 +25,7 @@ export function lacksStreamOptions(config: MysqlConfig, status: Row): boolean {
   return config.tls !== undefined && columns.some((name, at) => status[`Source_SSL_${name}`] !== wanted[at]);
 }
 
-/** For MariaDB's client programs. */
+/** The TLS options for MariaDB's client programs. */
 export function programOptions(config: MysqlConfig): string[] {
   const files = filesOf(config).flatMap(([word, path]) => (path === "" ? [] : `--ssl-${word}=${path}`));
   return config.tls ? [...files, "--ssl-verify-server-cert"] : [];
@@ -47,7 +47,7 @@ export async function unreadableFile(server: Server): Promise<string | null> {
   return null;
 }
 
-/** `status`: that of its replication, if any. */
+/** Finds TLS files that are unreadable, expire or would be dropped. `status`: SHOW REPLICA STATUS, if any. */
 export async function tlsProblems(server: Server, variables: Row, status: Row = {}): Promise<string[]> {
   const { tls } = server.config;
   if (tls === undefined)

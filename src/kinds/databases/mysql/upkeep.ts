@@ -18,13 +18,13 @@ type Task = () => Promise<string>;
 
 export class Upkeep {
   readonly #server: Server;
-  /** Its own, so that it holds up neither a reading nor a job. */
+  /** A session of its own, so that a look for work holds up neither a reading nor a job. */
   readonly #session: Session;
   #isDue = false;
   #lookAtMs = 0;
   /** Counts the jobs, each of which outdates a look that is under way. */
   #runs = 0;
-  /** The site that it last followed. */
+  /** The site that the server last followed. */
   #source: SiteId | undefined;
 
   constructor(server: Server) {

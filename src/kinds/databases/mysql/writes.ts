@@ -19,7 +19,7 @@ export class Writes {
     this.#session = session;
   }
 
-  async whyNone(): Promise<string | null> {
+  async writeFailure(): Promise<string | null> {
     const { isWritable, executed } = await this.#server.state(undefined, this.#session);
     if (!isWritable) return "read_only is ON";
     const hasCommitted = executed !== this.#executed;
