@@ -15,13 +15,13 @@ import { RECEIVED, type Streams } from "../postgresql/streams.js";
 import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
 import { ASK_SECONDS } from "./daemon.js";
 import type { Member } from "./member.js";
+import { decidePromotion, decideWait, type PromotionFacts } from "./promotion-decision.js";
 import type { Survey } from "./survey.js";
 
 type Promote = Extract<DataJob, { kind: "promote" }>;
 
-/** For how long Patroni may hold the lock over a running standby without asking to promote it. */
-const STUCK_MS = 4000;
 const REJOIN_MS = 10_000;
+const UNKNOWN_VIEW = { lock: "unknown", isPaused: "unknown" } as const;
 
 /** postgresql.auto.conf overrides Patroni's own setting, which applies again afterwards. */
 export async function setHold(member: Member, isHeld: boolean, signal: AbortSignal): Promise<void> {
@@ -118,40 +118,67 @@ async function awaitElection(
   } = dynamic;
   const startMs = performance.now();
   let [starts, busyAtMs] = [0, startMs];
+  const failure = (reason: string): Error => new DatabaseError(`${reason}: see ${daemon.log}`);
+
+  const wait = async (role: PromotionFacts["role"]): Promise<void> => {
+    await cluster.wake();
+    const view = await survey.view.refresh(500);
+    const { lock, isPaused } = view instanceof Error || view === null ? UNKNOWN_VIEW : view;
+    if (lock !== "ours" || role === "unknown" || isPaused || (await member.isPromoting()))
+      busyAtMs = performance.now();
+    const decision = decideWait({
+      role,
+      lock,
+      isPaused,
+      waitedMs: performance.now() - startMs,
+      electionSeconds: Number(ttl) + 2 * loop_wait + ASK_SECONDS,
+      startSeconds: Number(primary_start_timeout),
+      idleMs: performance.now() - busyAtMs,
+      hasLed: await member.hasLed(),
+      isRestoreAccepted: job.abandons !== undefined,
+    });
+    if (decision.kind === "fail") throw failure(decision.reason);
+    if (decision.kind === "paused") throw new DatabaseError(PAUSED);
+    if (decision.kind === "nominate") await nominate(member, survey, signal);
+    if (decision.kind === "restart") await member.halt(1000, signal);
+  };
+
   const isElected = async (): Promise<boolean> => {
-    void survey.askPeers(200);
-    const role = await member.role(signal);
-    if (role === "primary" || survey.hasWritablePeer) return true;
-    if (!(await daemon.isRunning())) {
-      if (++starts > 2) throw new DatabaseError(`Patroni keeps exiting: see ${daemon.log}`);
+    const { asking, ...facts } = await gatherElection(member, survey, signal);
+    const decision = decidePromotion({ ...facts, starts });
+    if (decision.kind === "done") return true;
+    if (decision.kind === "fail") throw failure(decision.reason);
+    if (decision.kind === "allow" && asking !== null) {
+      await allow(member, job, asking, signal);
+      return true;
+    }
+    if (decision.kind === "start") {
+      starts++;
       await daemon.start(signal);
       busyAtMs = performance.now();
     }
-    const asking = await daemon.asking();
-    if (asking !== null && role !== null) return allow(member, job, asking, signal).then(() => true);
-    await cluster.wake();
-    const view = await survey.view.refresh(500);
-    const { lock = "free", isPaused = false } = view instanceof Error || view === null ? {} : view;
-    // An operator's own switchover works during a pause, so that is waited for too.
-    const seconds =
-      Number(ttl) + 2 * loop_wait + ASK_SECONDS + (lock === "free" ? 0 : Number(primary_start_timeout));
-    if (performance.now() - startMs > 1000 * seconds)
-      throw new DatabaseError(
-        isPaused ? PAUSED : `Patroni has promoted no member within ${seconds} s: see ${daemon.log}`,
-      );
-    const isUnelected =
-      lock === "free" && role !== null && !isPaused && performance.now() - startMs > STUCK_MS;
-    if (isUnelected && job.abandons !== undefined) await nominate(member, survey, signal);
-    if (lock !== "ours" || role === null || isPaused || (await member.isPromoting()))
-      busyAtMs = performance.now();
-    // Patroni 3.0 takes a primary that was restarted read-only behind its back for promoted.
-    if (performance.now() - busyAtMs > STUCK_MS && (await member.hasLed())) await member.halt(1000, signal);
+    await wait(facts.role);
     return false;
   };
   await poll(isElected, signal);
 }
 
-/** Patroni remembers how far its last leader was, and does not elect a restored one by itself. */
+/** `asking`: the pid of a waiting `pre_promote`. */
+async function gatherElection(
+  member: Member,
+  survey: Survey,
+  signal: AbortSignal,
+): Promise<Omit<PromotionFacts, "starts"> & { readonly asking: string | null }> {
+  void survey.askPeers(200);
+  const role = (await member.role(signal)) ?? "unknown";
+  const facts = { role, hasWritablePeer: survey.hasWritablePeer, asking: null } as const;
+  if (role === "primary" || facts.hasWritablePeer) return { ...facts, patroni: "unknown" };
+  if (!(await member.daemon.isRunning())) return { ...facts, patroni: "stopped" };
+  const asking = await member.daemon.asking();
+  return { ...facts, asking, patroni: asking === null ? "running" : "asking" };
+}
+
+/** Asks Patroni to elect this member, unless another one has led the site or has more log. */
 async function nominate(member: Member, survey: Survey, signal: AbortSignal): Promise<void> {
   if (member.peers.length > 0 && !(await member.hasLed())) return;
   if (survey.peerBeyond(Number(await member.sql.run(`SELECT ${RECEIVED}`, signal))) !== undefined) return;

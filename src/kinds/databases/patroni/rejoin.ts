@@ -22,6 +22,7 @@ import { sourceTablespaces } from "../postgresql/tablespaces.js";
 import { type Dynamic, PAUSED } from "./cluster.js";
 import type { Member } from "./member.js";
 import { setHold } from "./primary.js";
+import { decideRejoin, type RejoinFacts } from "./rejoin-decision.js";
 import type { Survey } from "./survey.js";
 
 const FOLLOW_MS = 10_000;
@@ -54,16 +55,14 @@ export async function rejoin(
 
     let how = "";
     const kept = new Kept(member.place);
-    const { way, surplus } =
-      (dynamic.standby_cluster && (await compareRunning(member, source, signal))) ?? {};
-    // Writes that its log no longer shows may be only in its memory, so it keeps running until an operator decides.
-    if (surplus?.transactions === null && surplus.fork === 0)
-      await kept.requireConsent({ id: surplus.id, transactions: null, keptIn: member.config.data }, job);
-    if (way === "follow") {
+    const decision = decideRejoin(await gather(member, survey, dynamic, source, signal));
+    if (decision.kind === "yield") throw new DatabaseError(decision.reason);
+    if (decision.kind === "take-with-consent")
+      await kept.requireConsent({ id: decision.id, transactions: null, keptIn: member.config.data }, job);
+    if (decision.kind === "follow") {
       if ((await kept.last())?.isWaiting) await kept.record(null);
       await createSlots(session, [member.place.site], signal);
     } else {
-      if (!dynamic.standby_cluster) await yieldToPeer(member, survey, signal);
       await poll(isIdle, signal);
       if (await daemon.isRunning()) await member.halt(0, signal);
       if (await daemon.isRunning())
@@ -142,6 +141,20 @@ async function bootstrap(
   return JSON.parse(json);
 }
 
+async function gather(
+  member: Member,
+  survey: Survey,
+  dynamic: Dynamic,
+  source: Source,
+  signal: AbortSignal,
+): Promise<RejoinFacts> {
+  if (!dynamic.standby_cluster)
+    return { way: "unknown", uncountedId: null, peerAhead: await peerAhead(member, survey, signal) };
+  const { way = "unknown", surplus } = (await compareRunning(member, source, signal)) ?? {};
+  const isUncounted = surplus?.transactions === null && surplus.fork === 0;
+  return { way, uncountedId: isUncounted ? surplus.id : null, peerAhead: null };
+}
+
 /** Null: it must be taken from Patroni first. */
 async function compareRunning(member: Member, source: Source, signal: AbortSignal): Promise<Verdict | null> {
   if (!(await member.daemon.isRunning()) || (await member.daemon.asking()) !== null) return null;
@@ -151,15 +164,12 @@ async function compareRunning(member: Member, source: Source, signal: AbortSigna
   return compare(member, source, signal);
 }
 
-/** In a standby cluster, Patroni rewinds the members that it still runs. So the one with most log counts first. */
-async function yieldToPeer(member: Member, survey: Survey, signal: AbortSignal): Promise<void> {
-  if (await member.hasLed()) return;
+/** A member that cannot tell its own position gives way to every running one. */
+async function peerAhead(member: Member, survey: Survey, signal: AbortSignal): Promise<string | null> {
+  if (await member.hasLed()) return null;
   await survey.askPeers();
   const peer = survey.peerBeyond(Number(await member.sql.run(`SELECT ${RECEIVED}`, signal).catch(() => 0)));
-  if (peer !== undefined)
-    throw new DatabaseError(
-      `the member at ${formatHostPort(peer)} rejoins first, because it may have more log: if it has no agent, stop it`,
-    );
+  return peer === undefined ? null : formatHostPort(peer);
 }
 
 async function awaitStream(member: Member, source: Source, signal: AbortSignal): Promise<void> {
