@@ -23,6 +23,7 @@ test("each risky setting of Patroni gets a caution", { skip }, async (t) => {
   const device = `${a.data}.watchdog`;
   await asPostgres("touch", device);
   file.postgresql.pgpass = undefined;
+  file.postgresql.use_pg_rewind = true;
   writeFileSync(a.file, JSON.stringify({ ...file, citus: {}, consul: {}, watchdog: { device } }));
 
   const { schema, build } = DATABASE_CONFIGS.patroni;
@@ -42,6 +43,7 @@ test("each risky setting of Patroni gets a caution", { skip }, async (t) => {
     "patronictl resume",
     "`bootstrap`",
     "synchronous_mode=true",
+    `move use_pg_rewind from ${a.file}`,
     "(PATRONI_RESTAPI_PASSWORD)",
     "Citus",
     "consul or a watchdog",

@@ -198,9 +198,7 @@ test(
       await b.database.read();
       return (await b.sql("SHOW wal_retrieve_retry_interval")) === "3599s";
     });
-    const advice = (await b.database.check(false)).map(({ message }) => message).join("\n");
-    const [, remedy = ""] = /later writes: first run `patronictl (.*?)`/.exec(advice) ?? assert.fail(advice);
-    await b.control(...remedy.split(" "), "--force");
+    assert.deepEqual(await b.database.check(false), []);
 
     await asPostgres("sh", "-c", 'rm -r "$0"; mv "$0.old" "$0"', a.data);
     await a.boot();

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { run } from "../programs.js";
 import { PAUSED } from "./cluster.js";
 import type { Member } from "./member.js";
-import { hasPausedReconnects } from "./reconnects.js";
+import { enabledRewinds } from "./rewinds.js";
 
 const UNTESTED = ["consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
 
@@ -45,16 +45,16 @@ export async function cautions(member: Member, config: string): Promise<string[]
     found.push(
       `if this site loses its DCS and its data, Patroni creates an empty, writable database: delete \`bootstrap\` ${reload}`,
     );
-  const settings = { ...dynamic?.postgresql, ...file.postgresql };
+  const settings = { ...dynamic?.pointsman_suspended, ...dynamic?.postgresql, ...file.postgresql };
   const discards = settings.use_pg_rewind || settings.remove_data_directory_on_diverged_timelines;
   if (discards && member.peers.length > 0 && dynamic !== null && !dynamic.synchronous_mode)
     found.push(
       "after a failover within this site, Patroni discards the old leader's last writes, which are neither counted nor kept: run `patronictl edit-config -s synchronous_mode=true`",
     );
-  // Patroni compares timelines after a restart or a change of timeline, and waits for a writable source to do so.
-  if (settings.use_pg_rewind && (await hasPausedReconnects(member)))
+  const overriding = enabledRewinds(file.postgresql);
+  if (overriding.length > 0)
     found.push(
-      `if you accept a restore of the primary, Patroni may discard this standby's later writes: first ${file.postgresql?.use_pg_rewind ? `turn use_pg_rewind off in ${config}, and reload Patroni and the agent` : "run `patronictl edit-config -s postgresql.use_pg_rewind=false` here"}, and undo that after the rejoin`,
+      `Patroni may discard a standby's writes uncounted, because its file overrides the agent: move ${overriding.join(" and ")} from ${config} to \`patronictl edit-config\`, and reload Patroni and the agent`,
     );
   const variables = await member.daemon.variables();
   if (variables.length > 0)

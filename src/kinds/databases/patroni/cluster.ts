@@ -27,6 +27,8 @@ export interface Dynamic {
   readonly postgresql?: Rewinds & { readonly pre_promote?: string; readonly use_slots?: boolean };
   /** The member that a planned move has stopped. */
   readonly pointsman_drained?: string;
+  /** The operator's settings that are off while this is a standby cluster (rewinds.ts). */
+  readonly pointsman_suspended?: Rewinds;
 }
 
 export interface View {

@@ -28,7 +28,11 @@ import { Member } from "./member.js";
 import { drain, promote, release, setHold, stop } from "./primary.js";
 import { Reconnects } from "./reconnects.js";
 import { rejoin } from "./rejoin.js";
+import { RewindUpkeep, restoration } from "./rewinds.js";
 import { Survey } from "./survey.js";
+
+/** Time for Patroni to point a spare at its leader, and for the spare to connect. */
+const STREAM_MS = 15_000;
 
 export class Patroni extends Driver implements Database {
   readonly whyAsynchronous = "Patroni chooses synchronous standbys only among its own members";
@@ -41,9 +45,12 @@ export class Patroni extends Driver implements Database {
   readonly #slots: SlotUpkeep;
   readonly #survey: Survey;
   readonly #reconnects: Reconnects;
+  readonly #rewinds: RewindUpkeep;
   #isFirstReading = true;
   /** The site whose log a rejoin has compared with ours. Patroni's own test can miss a difference. */
   #joined: SiteId | undefined;
+  /** When this member last rejoined, led its standby cluster, or streamed from the leader. */
+  #attachedAtMs = 0;
 
   constructor(config: PatroniConfig, place: DatabasePlace) {
     super("PostgreSQL", place);
@@ -56,6 +63,7 @@ export class Patroni extends Driver implements Database {
     this.#profile = new ProfileUpkeep(this.#member);
     this.#survey = new Survey(this.#member);
     this.#reconnects = new Reconnects(this.#member);
+    this.#rewinds = new RewindUpkeep(this.#member.cluster);
   }
 
   get writablePaths(): readonly string[] {
@@ -65,22 +73,26 @@ export class Patroni extends Driver implements Database {
   protected async readServer(isJobRunning: boolean): Promise<DataFacts> {
     const survey = this.#survey;
     const asked = Promise.all([survey.view.refresh(1000), survey.askPeers(400)]);
-    const [{ following, startsWritable: _, ...facts }] = await Promise.all([
+    const [{ following, startsWritable: _, ...read }] = await Promise.all([
       this.#reader
         .read(isJobRunning)
-        .then((read) => this.#profile.onRead(this.#slots.onRead(read)))
+        .then((facts) => this.#profile.onRead(this.#slots.onRead(facts)))
         .catch((error: Error) => silent("unknown", oneLine(error.message, 300))),
       this.#isFirstReading && withDeadline(asked, 500, null),
     ]);
     this.#isFirstReading = false;
     const answer = survey.view.value;
     const view = answer instanceof Error ? null : answer;
+    const facts = view === null ? read : await this.#rewinds.onRead(read);
     if (facts.role === "primary" || facts.role === "standby")
       this.#reconnects.onRead(view?.isStandby === true && view.lock === "ours" && following === undefined);
     if (facts.role === "primary") return { ...facts, member: "leader" };
     const problem = answer instanceof Error ? answer.message : view?.isPaused && PAUSED;
     const reported = { ...(problem && { problem }), ...facts };
     if (view?.isStandby && !survey.hasWritablePeer) {
+      if (view.lock === "ours" || (await this.#isStreaming(facts))) this.#attachedAtMs = performance.now();
+      // Patroni does not rewind a spare that has diverged, so that spare needs another rejoin.
+      if (performance.now() - this.#attachedAtMs > STREAM_MS) this.#joined = undefined;
       if (view.lock === "ours") return { ...reported, member: "leader", ...(following && { following }) };
       // As a spare it would get no rejoin.
       if (this.#joined === undefined) return { ...reported, member: "leaderless" };
@@ -99,9 +111,15 @@ export class Patroni extends Driver implements Database {
     };
   }
 
+  async #isStreaming({ role }: DataFacts): Promise<boolean> {
+    const streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+    return role === "standby" && this.#reader.session.holds(streams).catch(() => false);
+  }
+
   protected override async upkeep(signal: AbortSignal): Promise<string> {
     const lines = await this.#slots.run(signal);
     await this.#profile.run();
+    lines.push(...(await this.#rewinds.run(signal)));
     return lines.join("; ") || "nothing was due";
   }
 
@@ -158,6 +176,7 @@ export class Patroni extends Driver implements Database {
         const message = await rejoin(member, survey, job, signal, report);
         await survey.view.refresh();
         this.#joined = job.from;
+        this.#attachedAtMs = performance.now();
         return message;
       }
       case "release":
@@ -173,11 +192,15 @@ export class Patroni extends Driver implements Database {
     return describeSlots(this.#member, signal);
   }
 
-  /** Patroni drops a slot that its configuration no longer names, and would create any other again. */
   async leave(_isPrimary: boolean, signal: AbortSignal): Promise<void> {
+    const { cluster } = this.#member;
+    // A standby that follows nobody gets no `release`. Without its DCS, it can still leave if nothing is suspended.
+    const rewinds = restoration(await cluster.dynamic(signal).catch(() => cluster.loaded()));
+    if (rewinds !== null) await cluster.patch(rewinds, signal);
     if ((await this.#member.role(signal)) !== "primary") return;
+    // Patroni drops a slot that its configuration no longer names, and would create any other again.
     const slots = (await abandonedSlots(this.#member, signal)).map((name) => [name, null]);
-    if (slots.length > 0) await this.#member.cluster.patch({ slots: Object.fromEntries(slots) }, signal);
+    if (slots.length > 0) await cluster.patch({ slots: Object.fromEntries(slots) }, signal);
   }
 
   async close(): Promise<void> {

@@ -18,11 +18,13 @@ type Texts<Key extends string> = { readonly [K in Key]?: string };
 type Login = Texts<"username" | "password">;
 type Certificate = Texts<"certfile" | "keyfile" | "keyfile_password">;
 
-/** What Patroni does with a member that has diverged. Its file overrides the dynamic configuration. */
-export interface Rewinds {
-  readonly use_pg_rewind?: boolean;
-  readonly remove_data_directory_on_diverged_timelines?: boolean;
-}
+/** The settings that let Patroni erase a member's writes. Its file overrides the dynamic configuration. */
+export const REWIND_SETTINGS = [
+  "use_pg_rewind",
+  "remove_data_directory_on_diverged_timelines",
+  "remove_data_directory_on_rewind_failure",
+] as const;
+export type Rewinds = { readonly [Name in (typeof REWIND_SETTINGS)[number]]?: boolean };
 
 export interface PatroniFile extends Texts<"name" | "scope"> {
   readonly restapi?: Certificate &

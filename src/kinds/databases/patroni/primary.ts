@@ -16,6 +16,7 @@ import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
 import { ASK_SECONDS } from "./daemon.js";
 import type { Member } from "./member.js";
 import { decidePromotion, decideWait, type PromotionFacts } from "./promotion-decision.js";
+import { restoration } from "./rewinds.js";
 import type { Survey } from "./survey.js";
 
 type Promote = Extract<DataJob, { kind: "promote" }>;
@@ -89,10 +90,11 @@ async function makePrimaryCluster(member: Member, job: Promote, signal: AbortSig
     if (dynamic?.standby_cluster) await poll(isLoaded, signal);
   }
   const missing = member.others.map(slotOf).filter((slot) => !(slot in (dynamic?.slots ?? {})));
-  if (dynamic?.standby_cluster || drained !== undefined || missing.length > 0) {
+  const rewinds = restoration(dynamic);
+  if (dynamic?.standby_cluster || drained !== undefined || missing.length > 0 || rewinds !== null) {
     const slots = Object.fromEntries(missing.map((slot) => [slot, { type: "physical" }]));
     await cluster.patch(
-      { standby_cluster: null, slots, ...(drained && { pointsman_drained: null }) },
+      { standby_cluster: null, slots, ...rewinds, ...(drained && { pointsman_drained: null }) },
       signal,
     );
   }
@@ -245,8 +247,12 @@ export async function stop(member: Member, graceMs: number, signal: AbortSignal)
 
 export async function release(member: Member, signal: AbortSignal): Promise<string> {
   const { cluster } = member;
-  if (asksAgent(await cluster.dynamic(signal)))
+  const dynamic = await cluster.dynamic(signal);
+  if (asksAgent(dynamic))
     await cluster.patch({ postgresql: { pre_promote: null }, pointsman_drained: null }, signal);
+  // In this order, or another member's agent would suspend the rewinds again.
+  const rewinds = restoration(dynamic);
+  if (rewinds !== null) await cluster.patch(rewinds, signal);
   await setHold(member, false, signal);
   await member.recordLead(false);
   return "Patroni promotes without asking";

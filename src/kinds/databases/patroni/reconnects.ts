@@ -11,10 +11,6 @@ import type { Member } from "./member.js";
 /** An odd value, so that it is not mistaken for the user's. It also bounds the pause if the agent dies. */
 const PAUSE = "wal_retrieve_retry_interval = '3599s'";
 
-export async function hasPausedReconnects(member: Member): Promise<boolean> {
-  return (await member.text(SETTINGS_FILE))?.includes(PAUSE) === true;
-}
-
 export class Reconnects {
   readonly #member: Member;
   #change: Promise<void> | null = null;

@@ -23,6 +23,7 @@ import { type Dynamic, PAUSED } from "./cluster.js";
 import type { Member } from "./member.js";
 import { setHold } from "./primary.js";
 import { decideRejoin, type RejoinFacts } from "./rejoin-decision.js";
+import { suspension } from "./rewinds.js";
 import type { Survey } from "./survey.js";
 
 const FOLLOW_MS = 10_000;
@@ -48,6 +49,9 @@ export async function rejoin(
       (await bootstrap(member, source, signal, report));
     if (dynamic.pause) throw new DatabaseError(PAUSED);
     const changes = { ...cluster.takeOver(dynamic), ...standbyOf(member, job.from, dynamic) };
+    // This change comes first, because Patroni acts on `standby_cluster` one cycle before it loads its other settings.
+    const rewinds = suspension(dynamic);
+    if (rewinds !== null) await cluster.patch(rewinds, signal).catch(startAndFail);
     // Patroni's own rewind or copy is never interrupted.
     const isIdle = async (): Promise<boolean> =>
       !(await daemon.isRebuilding()) && !(await isCreatingReplica(member));
