@@ -1,7 +1,8 @@
-/** Patroni's former primary, with a shared WAL archive and the settings that a restore has left. */
+/** Members under Patroni while their agent is away: a former primary with a shared WAL archive, and a standby. */
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { skipWithout } from "../../support/programs.js";
 import { BIN, rejoinJob, startNodes } from "./patroni.fixture.js";
 import { asPostgres, BINS, skipWithoutServer } from "./postgresql.fixture.js";
@@ -45,4 +46,27 @@ test("a former primary that boots before its agent is still counted", { skip }, 
   await b.insert(1);
   await a.join(b, diverged.id);
   assert.doesNotMatch(readFileSync(`${a.data}/server.log`, "utf8"), /recovery stopping/);
+});
+
+test("a pause of reconnects lasts as long as the agent does", { skip, timeout: 300_000 }, async (t) => {
+  const { a, b } = await startNodes(t, ["a", "b"]);
+  const interval = (): Promise<string> => b.sql("SHOW wal_retrieve_retry_interval");
+  await a.lead();
+  await b.join(a);
+  await b.sql("ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'");
+  await a.must({ kind: "stop", graceMs: 0 });
+  await b.eventually("has stopped reconnecting", async () => {
+    await b.database.read();
+    return (await interval()) === "3599s";
+  });
+  await a.must({ kind: "promote", holdCommits: false });
+  await a.insert(1);
+  // Longer than the pause outlives an agent.
+  await sleep(36_000);
+  assert.deepEqual([await interval(), await b.sql("SELECT count(*) FROM t")], ["3599s", "0"]);
+
+  // Closing changes nothing on the host, so it stands for the agent's death.
+  await b.database.close();
+  await b.equals(a);
+  assert.equal(await interval(), "2s");
 });

@@ -84,8 +84,9 @@ export class Patroni extends Driver implements Database {
     const answer = survey.view.value;
     const view = answer instanceof Error ? null : answer;
     const facts = view === null ? read : await this.#rewinds.onRead(read);
-    if (facts.role === "primary" || facts.role === "standby")
-      this.#reconnects.onRead(view?.isStandby === true && view.lock === "ours" && following === undefined);
+    if (facts.role === "primary" || following !== undefined) this.#reconnects.onRead(false);
+    else if (facts.role === "standby")
+      this.#reconnects.onRead(view === null ? "unknown" : view.isStandby && view.lock === "ours");
     if (facts.role === "primary") return { ...facts, member: "leader" };
     const problem = answer instanceof Error ? answer.message : view?.isPaused && PAUSED;
     const reported = { ...(problem && { problem }), ...facts };
@@ -207,5 +208,6 @@ export class Patroni extends Driver implements Database {
     this.#reader.session.end();
     this.#member.sql.end();
     this.#survey.close();
+    await this.#reconnects.close();
   }
 }
