@@ -46,7 +46,7 @@ async function checkPatroni(member: Member, { config }: PatroniConfig, sql: Sess
   await daemon.program("patronictl");
   cluster.takeOver(await cluster.loaded());
   const isFound = (await daemon.find()) !== null;
-  // This changes nothing, but needs the login.
+  // This request changes nothing, but tests the login.
   const answer = await cluster.ask("PATCH", "/config", { pointsman: null }).catch((error: Error) => error);
   // A standby runs without Patroni during a rejoin.
   if (

@@ -34,7 +34,7 @@ export interface Dynamic {
 export interface View {
   /** Who has the leader lock. */
   readonly lock: "ours" | "theirs" | "free";
-  /** Known only if the lock is taken. */
+  /** The cluster is a standby cluster. False also while the lock is free, when Patroni does not tell. */
   readonly isStandby: boolean;
   readonly isPaused: boolean;
 }
@@ -126,7 +126,7 @@ export class Cluster {
   /** Null: the cluster has not been bootstrapped. */
   async dynamic(signal: AbortSignal): Promise<Dynamic | null> {
     try {
-      // The view refreshes what the API has cached.
+      // Asking for the view first makes the API refresh its cached configuration.
       return JSON.parse(await this.view().then(() => this.ask("GET", "/config")));
     } catch {
       return this.#control(["show-config"], signal).then(parse, (error: Error) => {
@@ -148,7 +148,7 @@ export class Cluster {
   async patch(changes: object, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const send = (): Promise<string> => this.ask("PATCH", "/config", changes);
-    // Another member's change may have come between.
+    // Patroni refuses a change that collides with another member's, so it is sent twice.
     await send()
       .catch(send)
       .catch(() =>
@@ -170,7 +170,7 @@ export class Cluster {
     return { postgresql: { pre_promote: PRE_PROMOTE } };
   }
 
-  /** A change of nothing ends Patroni's sleep of `loop_wait`. */
+  /** Sends an empty change, which ends Patroni's sleep of `loop_wait`. */
   async wake(): Promise<void> {
     if (performance.now() < this.#wokenAtMs + WAKE_EVERY_MS) return;
     this.#wokenAtMs = performance.now();

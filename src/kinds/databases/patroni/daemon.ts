@@ -26,7 +26,7 @@ export function findScript(config: string): string {
   return `for p in /proc/[0-9]*; do if read -r name < $p/comm && [ "$name" = patroni ]; then ${file}; [ ! "$p/$f" -ef '${config.replaceAll("'", "'\\''")}' ] || echo \${p#/proc/}; fi; done 2>/dev/null`;
 }
 
-/** Empty once the process has ended. */
+/** Reads a file of /proc/PID. The text is empty once the process has ended. */
 function readProcess(pid: string, name: string): Promise<string> {
   return readFile(`/proc/${pid}/${name}`, "utf8").catch(() => "");
 }
@@ -52,7 +52,7 @@ export class Daemon extends Service {
     return unit === null ? `${data}.log` : `\`journalctl -u ${unit}\``;
   }
 
-  /** Not in the data directory, which Patroni may have removed. */
+  /** Runs the script outside the data directory, which Patroni may have removed. */
   async #asOwner(what: string, script: string): Promise<string> {
     return run(what, [...(await this.owner()).prefix, "sh", "-c", script]);
   }
@@ -64,7 +64,7 @@ export class Daemon extends Service {
     return this.#pid;
   }
 
-  /** The names of the settings in its environment, apart from those for its log. */
+  /** The names of the settings in Patroni's environment, except its log settings. */
   async variables(): Promise<string[]> {
     const pid = await this.find();
     if (pid === null) return [];
@@ -72,7 +72,7 @@ export class Daemon extends Service {
     return (await this.#asOwner("reading Patroni's environment", script)).match(/PATRONI_(?!LOG)\w+/g) ?? [];
   }
 
-  /** Waits for one that `end` has told to exit. */
+  /** First waits for the exit that `end` has asked for. */
   override async isRunning(): Promise<boolean> {
     await this.#ended;
     return (await this.find()) !== null;
@@ -86,7 +86,7 @@ export class Daemon extends Service {
     return null;
   }
 
-  /** By the arguments of pg_rewind, pg_basebackup, and any other method of creating a replica. */
+  /** Recognises pg_rewind, pg_basebackup and other methods of creating a replica by their arguments. */
   async isRebuilding(): Promise<boolean> {
     return (await this.#child("--source-server|--pgdata=|--role=replica")) !== null;
   }
@@ -97,7 +97,7 @@ export class Daemon extends Service {
     return pid !== null && (await childrenOf(pid)).length > 0 ? pid : null;
   }
 
-  /** It may not answer yet. It adopts a server that is running. */
+  /** Patroni may not answer yet when this resolves. It adopts a server that is already running. */
   async start(signal: AbortSignal): Promise<void> {
     if (await this.isRunning()) return;
     const script = 'umask 077; exec setsid -f "$0" "$1" </dev/null >>"$2" 2>&1';
@@ -109,7 +109,7 @@ export class Daemon extends Service {
       throw new DatabaseError(`Patroni did not start with ${this.#config.config}: see ${this.log}`);
   }
 
-  /** Tells it to exit, which also disarms its watchdog and frees its lock. A fence need not wait for that. */
+  /** Tells Patroni to exit, which also disarms its watchdog and frees its lock. A fence need not wait for the exit. */
   async end(): Promise<void> {
     const pid = await this.find();
     if (pid === null) return;

@@ -95,7 +95,7 @@ export class Patroni extends Driver implements Database {
       // Patroni does not rewind a spare that has diverged, so that spare needs another rejoin.
       if (performance.now() - this.#attachedAtMs > STREAM_MS) this.#joined = undefined;
       if (view.lock === "ours") return { ...reported, member: "leader", ...(following && { following }) };
-      // As a spare it would get no rejoin.
+      // A spare gets no rejoin, so a member that needs one is reported as leaderless.
       if (this.#joined === undefined) return { ...reported, member: "leaderless" };
       return { ...reported, member: "spare", ...(facts.role === "standby" && { following: this.#joined }) };
     }
@@ -162,7 +162,7 @@ export class Patroni extends Driver implements Database {
         return promote(member, survey, job, signal);
       case "sync":
         await setHold(member, false, signal);
-        // It returns once the checkpointer has released the commits.
+        // This write returns once the checkpointer has released the commits.
         await member.sql.runSlow(WRITE, signal);
         return "commits wait for no other site";
       case "verify":

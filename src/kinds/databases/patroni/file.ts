@@ -44,7 +44,7 @@ export interface PatroniFile extends Texts<"name" | "scope"> {
     };
 }
 
-/** Null: it cannot be read. The parser's own messages could quote a password. */
+/** Null: the file cannot be read. The parser's own messages could quote a password. */
 export function readPatroniFile({ config }: PatroniConfig): PatroniFile | null {
   try {
     const file = parse(readFileSync(config, "utf8"), {

@@ -32,7 +32,7 @@ export class Member extends Server {
   readonly cluster: Cluster;
   readonly #hosts: PatroniConfig["hosts"];
   readonly #located = new Map<SiteId, HostPort>();
-  /** Outside the data directory, whose own traces Patroni's crash recovery removes. */
+  /** Marks the site's last primary. Patroni's crash recovery removes the signs of that from the data directory. */
   readonly #leadFile = join(this.place.stateDir, "last-primary");
 
   constructor(config: PatroniConfig, file: PatroniFile, place: DatabasePlace) {
@@ -99,7 +99,7 @@ export class Member extends Server {
     return this.#own.host ?? super.ownHost;
   }
 
-  /** Until Patroni takes over. Another member may be using the site's slot. */
+  /** These settings last until Patroni takes over. They name no slot, because another member may be using it. */
   override upstream(site: SiteId): Settings {
     return { ...super.upstream(site), primary_slot_name: "" };
   }
@@ -133,7 +133,7 @@ export class Member extends Server {
     await this.daemon.end().finally(() => super.halt(graceMs, signal));
   }
 
-  /** It does not start Patroni, which might rewind what has not been counted. */
+  /** Never starts Patroni, which might rewind what has not been counted. */
   override async startReadOnly(signal: AbortSignal): Promise<void> {
     if (!(await this.daemon.isRunning())) return super.startReadOnly(signal);
     await this.requireDatabase();
@@ -143,7 +143,7 @@ export class Member extends Server {
       throw new DatabaseError(`Patroni has not started PostgreSQL yet: see ${this.daemon.log}`);
   }
 
-  /** Whether it was this site's last primary, as far as its jobs have seen. */
+  /** Whether this member was its site's last primary, as far as its jobs have seen. */
   hasLed(): Promise<boolean> {
     return exists(this.#leadFile);
   }

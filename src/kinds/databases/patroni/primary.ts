@@ -109,7 +109,7 @@ async function awaitElection(
   signal: AbortSignal,
 ): Promise<void> {
   const { daemon, cluster } = member;
-  // This may take longer than `pre_promote` waits.
+  // Commits are held beforehand, because that may take longer than `pre_promote` waits.
   if (job.holdCommits && (await member.role(signal)) !== null) await setHold(member, true, signal);
   const dynamic = await makePrimaryCluster(member, job, signal);
   const {
@@ -235,7 +235,7 @@ export async function drain(
 export async function stop(member: Member, graceMs: number, signal: AbortSignal): Promise<string> {
   const { cluster, daemon } = member;
   if (await daemon.isRebuilding().catch(() => false)) return "Patroni is rebuilding PostgreSQL as a standby";
-  // Until its first job, a cluster would promote another member.
+  // A cluster that has had no job yet lacks our `pre_promote`, and would promote another member.
   const takenOver = cluster.loaded().then(async (loaded) => {
     if (loaded !== null && promotesAlone(loaded)) await cluster.patch(cluster.takeOver(loaded), signal);
   });

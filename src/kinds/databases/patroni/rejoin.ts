@@ -81,7 +81,7 @@ export async function rejoin(
     await daemon.start(signal);
     await awaitStream(member, source, signal);
     await removeOldData(member);
-    // So that a promotion need not wait for it.
+    // Commits are held from now on, so that a promotion need not wait for that.
     await setHold(member, true, signal);
     return `Patroni follows site ${job.from}${how}`;
   });
@@ -159,7 +159,7 @@ async function gather(
   return { way, uncountedId: isUncounted ? surplus.id : null, peerAhead: null };
 }
 
-/** Null: it must be taken from Patroni first. */
+/** Null: the member can be compared only after it has been taken from Patroni. */
 async function compareRunning(member: Member, source: Source, signal: AbortSignal): Promise<Verdict | null> {
   if (!(await member.daemon.isRunning()) || (await member.daemon.asking()) !== null) return null;
   await member.startReadOnly(signal).catch(() => {});

@@ -15,7 +15,7 @@ export function enabledRewinds(settings: Rewinds | undefined): (keyof Rewinds)[]
   return REWIND_SETTINGS.filter((name) => settings?.[name]);
 }
 
-/** The change that turns them off; null: they are off. They are removed, so a value that appears is the operator's. */
+/** The change that turns rewinds off; null: they are off. It removes the keys, so any later value is the operator's. */
 export function suspension({ postgresql }: Dynamic): object | null {
   const names = enabledRewinds(postgresql);
   if (names.length === 0) return null;
@@ -25,7 +25,7 @@ export function suspension({ postgresql }: Dynamic): object | null {
   };
 }
 
-/** The change that gives them back, except for any that the operator has set since; null: none is suspended. */
+/** The change that gives the settings back, except any that the operator has set since; null: none is suspended. */
 export function restoration(dynamic: Dynamic | null): object | null {
   if (!dynamic?.pointsman_suspended) return null;
   const { pointsman_suspended: suspended, postgresql } = dynamic;
@@ -68,7 +68,7 @@ export class RewindUpkeep {
 
   #changeFor(dynamic: Dynamic | null): object | null {
     if (this.#role === "primary") return dynamic?.standby_cluster ? null : restoration(dynamic);
-    // A rejoin suspends them before it makes a standby cluster, so only a primary gives them back.
+    // Any other cluster is left alone: a rejoin suspends rewinds before it makes a standby cluster.
     return this.#role === "standby" && dynamic?.standby_cluster && asksAgent(dynamic)
       ? suspension(dynamic)
       : null;
