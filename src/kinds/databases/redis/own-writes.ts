@@ -7,19 +7,28 @@ const PROMOTED = "MODE enabled|:M .*Ready to accept";
 const SYNCED = "sync: Finished with success|Successful partial resync";
 const TIME = "[0-9]+ [A-Za-z]{3} [0-9]{4} [0-9:.]+";
 
-/** Whether it may have been promoted by hand since another site's marker. */
-export async function hasOwnWrites(server: Server, session: Session, last: Marker): Promise<boolean> {
+/** Whether the server has been promoted by hand since another site's marker. */
+export async function hasOwnWrites(
+  server: Server,
+  session: Session,
+  last: Marker,
+): Promise<boolean | "unknown"> {
   if (last.site === server.place.site || last.timeline === (await session.info()).timeline) return false;
   const line = await lastChangeOfRole(server, session, last);
-  return line === null || new RegExp(PROMOTED).test(line);
+  return line === null ? "unknown" : new RegExp(PROMOTED).test(line);
 }
 
-/** Whether a restored primary may have been promoted by hand since its own marker. */
-export async function wasPromotedAgain(server: Server, session: Session, last: Marker): Promise<boolean> {
+/** Whether a restored primary has been promoted by hand since its own marker. */
+export async function wasPromotedAgain(
+  server: Server,
+  session: Session,
+  last: Marker,
+): Promise<boolean | "unknown"> {
   if (last.site !== server.place.site) return false;
   const line = await lastChangeOfRole(server, session, last);
-  const isBeforeMarker = Date.parse(line?.match(TIME)?.[0] ?? "") <= (last.wallMs ?? 0);
-  return line !== "" && !isBeforeMarker;
+  if (line === "") return false;
+  const changedMs = Date.parse(line?.match(TIME)?.[0] ?? "");
+  return Number.isNaN(changedMs) || last.wallMs === undefined ? "unknown" : changedMs > last.wallMs;
 }
 
 /** That line of the server's log. Empty: there is none since the marker. Null: unknown. */

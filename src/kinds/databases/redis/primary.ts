@@ -8,11 +8,21 @@ import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { bytesOf, logFiles, tailAfter } from "./aof.js";
 import type { Heartbeat } from "./heartbeat.js";
-import { branchOff, historyOf, isEmpty, markCommand, readMarker } from "./marker.js";
+import { branchOff, historyOf, isEmpty, type Marker, markCommand, readMarker } from "./marker.js";
 import { hasOwnWrites } from "./own-writes.js";
+import { decidePromotion, type PromotionFacts, sharedTransactions } from "./promotion-decision.js";
 import { NOWHERE, PROMOTED, STANDBY, writeSeal } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, INFO, isFull, isRefused, parseInfo, type Session, WritesRefused } from "./session.js";
+import {
+  covers,
+  INFO,
+  type Info,
+  isFull,
+  isRefused,
+  parseInfo,
+  type Session,
+  WritesRefused,
+} from "./session.js";
 
 export const MIN_REPLICAS = "min-replicas-to-write";
 /** Added to that setting to hold commits, so that the user's own value needs no other record. */
@@ -43,43 +53,66 @@ async function lockOutReplicas(server: Server, session: Session): Promise<void> 
 export async function promote(
   server: Server,
   heartbeat: Heartbeat,
-  { holdCommits, abandons }: Promote,
+  job: Promote,
   signal: AbortSignal,
 ): Promise<string> {
-  const { config, place, product } = server;
   heartbeat.end();
   const session = await server.start(signal);
-  const found = await readMarker(session);
-  // Even a running primary then needs a new branch and a new replication id.
-  const isCutShort = abandons?.some(({ id, length }) => id === found?.branch && length > (found.length ?? 0));
-  if (isCutShort || !(await session.info()).isPrimary) await session.call("REPLICAOF", ...NOWHERE);
-  const [info, last] = await Promise.all([session.info(), readMarker(session)]);
-  const isOurs = info.isPrimary && last?.branch.startsWith(info.run) === true;
-  if (!isOurs) await lockOutReplicas(server, session);
-  if (isEmpty(info, last) && abandons === undefined) {
+  const { info, last, facts } = await gatherPromotion(session, job);
+  const decision = decidePromotion(facts);
+  if (decision.kind !== "resume") await lockOutReplicas(server, session);
+  if (decision.kind === "refuse") {
     await server.stop(1000, signal);
-    throw new DatabaseError("this database is empty", "database_behind", false);
+    throw new DatabaseError(decision.why, "database_behind", false);
   }
-  await writeSeal(config.config, PROMOTED);
+  await writeSeal(server.config.config, PROMOTED);
   // After a downgrade, an agent of 0.3.0 would check the data against its outdated file.
-  await rm(join(place.stateDir, "marker.json"), { force: true }).catch(() => {});
-  const files = await logFiles(session, config.data);
+  await rm(join(server.place.stateDir, "marker.json"), { force: true }).catch(() => {});
+  const files = await logFiles(session, server.config.data);
   const tail = last && (await tailAfter(files, [last.branch, last.beat, 0], signal).catch(() => null));
   const length = (last?.length ?? 0) + (tail === null ? 0 : bytesOf(tail));
-  if (isOurs) {
+  if (decision.kind === "branch") {
+    const shared =
+      decision.mayShareTail && last !== null
+        ? sharedTransactions(tail?.transactions ?? "unknown", await hasOwnWrites(server, session, last))
+        : 0;
+    const marker = branchOff(last, shared, length, server.place.site, info);
+    heartbeat.begin(marker, 0, await makeWritable(session, info, marker, job));
+  } else if (last !== null) {
     // Where nothing has measured the writes, the offset is an upper bound.
     const since = last.length === undefined ? 0 : last.position;
     const isMeasured = last.length !== undefined && (tail !== null || last.beat === 0);
     heartbeat.begin(last, length + (isMeasured ? 0 : Math.max(0, info.position - since)), info);
-    return `${product.name} is writable already`;
   }
-  // Too low a count is safe: the other site then takes more for its own. A restore may have been written to by hand.
-  const isShared =
-    last !== null &&
-    !info.isPrimary &&
-    abandons === undefined &&
-    !(await hasOwnWrites(server, session, last));
-  const marker = branchOff(last, isShared ? (tail?.transactions ?? 0) : 0, length, place.site, info);
+  return `${server.product.name} ${decision.why}`;
+}
+
+/** Ends the server's replication first, so that the facts stay true. */
+async function gatherPromotion(
+  session: Session,
+  { abandons }: Promote,
+): Promise<{ info: Info; last: Marker | null; facts: PromotionFacts }> {
+  const found = await readMarker(session);
+  // A branch that was cut short cannot go on, so even a running primary needs a new one, and a new replication id.
+  const isCutShort = abandons?.some(({ id, length }) => id === found?.branch && length > (found.length ?? 0));
+  if (isCutShort || !(await session.info()).isPrimary) await session.call("REPLICAOF", ...NOWHERE);
+  const [info, last] = await Promise.all([session.info(), readMarker(session)]);
+  const facts: PromotionFacts = {
+    isPrimary: info.isPrimary,
+    marker: last === null ? "none" : last.branch.startsWith(info.run) ? "own" : "earlier",
+    isEmpty: isEmpty(info, last),
+    abandonsWrites: abandons !== undefined,
+  };
+  return { info, last, facts };
+}
+
+/** Resolves with the server's state just after `marker`, which is its first write. */
+async function makeWritable(
+  session: Session,
+  info: Info,
+  marker: Marker,
+  { holdCommits }: Promote,
+): Promise<Info> {
   const settings = await session.settings(MIN_REPLICAS, MAX_LAG, "maxmemory");
   // A lag of 0 turns the other setting off.
   const lag = Number(settings[MAX_LAG]);
@@ -96,8 +129,7 @@ export async function promote(
     ["CONFIG", "SET", MIN_REPLICAS, wanted, "maxmemory", settings["maxmemory"] ?? 0],
     INFO,
   );
-  heartbeat.begin(marker, 0, parseInfo(answers.at(-1)));
-  return `${product.name} is writable`;
+  return parseInfo(answers.at(-1));
 }
 
 export async function endHold(session: Session): Promise<string> {

@@ -14,16 +14,31 @@ import { awaitStream } from "./full-sync.js";
 import { commonPoint, isEmpty, type Marker, type Point, readMarker } from "./marker.js";
 import { hasOwnWrites, wasPromotedAgain } from "./own-writes.js";
 import { endHold } from "./primary.js";
+import {
+  AOF_FAILS,
+  decideRejoin,
+  type RejoinDecision,
+  type RejoinFacts,
+  sharesMarker,
+  startOfOwnWrites,
+} from "./rejoin-decision.js";
 import { NOWHERE } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, type Session } from "./session.js";
+import { covers, type Info, type Session } from "./session.js";
 import { NO_TLS } from "./tls.js";
 
-const AOF_FAILS = "the server cannot write its append-only file: see its log";
 const NOTHING: Tail = { transactions: 0, ranges: [] };
 const FLUSH_MS = 5000;
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+/** Throws if the decision is a refusal. */
+function decide(facts: RejoinFacts): RejoinDecision {
+  const decision = decideRejoin(facts);
+  if (decision.kind === "refuse") throw new DatabaseError(decision.why);
+  if (decision.kind === "refuse_tls") throw new DatabaseError(NO_TLS, "database_setup", false);
+  return decision;
+}
 
 export class Rejoining {
   readonly #server: Server;
@@ -46,25 +61,53 @@ export class Rejoining {
     });
     const source = await server.connect(signal, server.address(from), 3000);
     const theirs = await source.info();
-    if (!theirs.isPrimary) throw new DatabaseError(`site ${from} does not answer as a primary`);
-    const session = started ?? (await this.#startEmpty());
-    const usesTls = (await session.settings("tls-replication"))["tls-replication"] === "yes";
-    if (usesTls && !server.config.tls) throw new DatabaseError(NO_TLS, "database_setup", false);
-    const ours = await session.info();
-    // A replica in that state crashes at the first write that it receives.
-    if (ours.fields["aof_last_write_status"] === "err") throw new DatabaseError(AOF_FAILS);
-    const isAttached =
-      (usesTls || !server.config.tls) &&
-      server.upstream(ours) === from &&
-      (ours.isLinked || ours.isCopying) &&
-      server.listed(theirs, server.place.site).length > 0;
-    if (!isAttached) {
+    const session = started ?? (await this.#replaceUnloadable(theirs));
+    const decision = decide(await this.#gatherRunning(session, theirs));
+    if (decision.kind === "detach") {
       await session.call("REPLICAOF", ...NOWHERE);
       await this.#keepOwn(session, source);
     }
     if ((await this.#kept.last())?.isWaiting) await this.#kept.record(null);
     await this.#follow(session, source, report);
     return `${server.product.name} replicates from site ${from}`;
+  }
+
+  async #gatherRunning(session: Session, theirs: Info): Promise<RejoinFacts> {
+    const [server, { from }] = [this.#server, this.#job];
+    const usesTls = (await session.settings("tls-replication"))["tls-replication"] === "yes";
+    const ours = await session.info();
+    return {
+      round: "running",
+      from,
+      isSourcePrimary: theirs.isPrimary,
+      lacksTls: usesTls && !server.config.tls,
+      hasWriteError: ours.fields["aof_last_write_status"] === "err",
+      isAttached:
+        (usesTls || !server.config.tls) &&
+        server.upstream(ours) === from &&
+        (ours.isLinked || ours.isCopying) &&
+        server.listed(theirs, server.place.site).length > 0,
+    };
+  }
+
+  async #gatherDetached(
+    session: Session,
+    source: Session,
+  ): Promise<{ facts: RejoinFacts; marker: Marker | null; tail: Tail | null }> {
+    const [info, marker] = await Promise.all([session.info(), readMarker(session)]);
+    const [theirInfo, theirs] = await Promise.all([source.info(), readMarker(source)]);
+    const known = {
+      round: "detached",
+      from: this.#job.from,
+      isSourcePrimary: theirInfo.isPrimary,
+      isCovered: covers(theirInfo, info),
+      isEmpty: isEmpty(info, marker),
+      isSourceMarked: theirs?.branch.startsWith(theirInfo.run) === true,
+    } as const;
+    // Counting reads the log and the append-only file, which may be huge.
+    const needsCount = decideRejoin({ ...known, ownTransactions: "unknown" }).kind === "keep_all_and_follow";
+    const tail = needsCount ? await this.#ownTail(session, marker, theirs) : null;
+    return { facts: { ...known, ownTransactions: tail?.transactions ?? "unknown" }, marker, tail };
   }
 
   async #follow(session: Session, source: Session, report: Report): Promise<void> {
@@ -96,20 +139,17 @@ export class Rejoining {
   }
 
   async #keepOwn(session: Session, source: Session): Promise<void> {
+    const { facts, marker, tail } = await this.#gatherDetached(session, source);
+    const { kind } = decide(facts);
+    if (kind === "follow") return;
+    if (kind === "keep_snapshot_and_follow") return this.#keepSnapshot(session);
+    if (kind === "keep_tail_and_follow" && tail !== null) return this.#keepTail(marker, tail);
+    return this.#keepAll(session);
+  }
+
+  async #keepTail(marker: Marker | null, tail: Tail): Promise<void> {
     const [server, kept, signal] = [this.#server, this.#kept, this.#signal];
-    const [info, marker] = await Promise.all([session.info(), readMarker(session)]);
-    const [theirInfo, theirs] = await Promise.all([source.info(), readMarker(source)]);
-    if (covers(theirInfo, info)) return;
-    if (isEmpty(info, marker)) return this.#keepSnapshot(session);
-    if (!theirs?.branch.startsWith(theirInfo.run))
-      throw new DatabaseError(`the agent at site ${this.#job.from} has not taken charge of its server yet`);
-    const isFlushed = async (): Promise<boolean> =>
-      !Number((await session.info()).fields["aof_buffer_length"]);
-    if (!(await poll(isFlushed, signal, FLUSH_MS))) throw new DatabaseError(AOF_FAILS);
-    const tail = marker && (await this.#ownTail(session, marker, theirs));
-    if (tail === null) return this.#keepAll(session);
     const { transactions } = tail;
-    if (transactions === 0) return;
     const id = sha256(JSON.stringify([marker, tail])).slice(0, 12);
     const note = `Writes that site ${this.#job.from} may lack. To repeat them: ${server.config.kind}-cli --pipe < commands.aof`;
     const fill = async (draft: string): Promise<void> => {
@@ -123,18 +163,17 @@ export class Rejoining {
   }
 
   /** Returns null if the tail cannot be determined. */
-  async #ownTail(session: Session, ours: Marker, theirs: Marker): Promise<Tail | null> {
-    let point = commonPoint(ours, theirs);
-    if (point === null) return null;
-    const [branch, beat] = point;
-    if (branch === ours.branch && beat >= ours.beat) {
-      const isOlder = beat > ours.beat;
-      const isWrittenTo =
-        (await hasOwnWrites(this.#server, session, ours)) ||
-        (isOlder && (await wasPromotedAgain(this.#server, session, ours)));
-      if (isWrittenTo) point = [branch, ours.beat, 0];
-      else if (isOlder) return NOTHING;
-    }
+  async #ownTail(session: Session, ours: Marker | null, theirs: Marker | null): Promise<Tail | null> {
+    const isFlushed = async (): Promise<boolean> =>
+      !Number((await session.info()).fields["aof_buffer_length"]);
+    if (!(await poll(isFlushed, this.#signal, FLUSH_MS))) throw new DatabaseError(AOF_FAILS);
+    const common = ours && theirs && commonPoint(ours, theirs);
+    if (ours === null || common === null) return null;
+    const wasWritable = sharesMarker(ours, common)
+      ? await this.#wasWritable(session, ours, common)
+      : "unknown";
+    const point = startOfOwnWrites(ours, common, wasWritable);
+    if (point === "none") return NOTHING;
     const files = await logFiles(session, this.#server.path());
     const after = (start: Point): Promise<Tail | null> =>
       tailAfter(files, start, this.#signal).catch(() => null);
@@ -142,6 +181,14 @@ export class Rejoining {
     const tail = (await after([ours.branch, ours.beat, 0])) && (await after(point));
     this.#signal.throwIfAborted();
     return tail;
+  }
+
+  /** Whether somebody has promoted the server by hand since its last marker. */
+  async #wasWritable(session: Session, ours: Marker, [, beat]: Point): Promise<boolean | "unknown"> {
+    const asReplica = await hasOwnWrites(this.#server, session, ours);
+    return asReplica === false && beat > ours.beat
+      ? wasPromotedAgain(this.#server, session, ours)
+      : asReplica;
   }
 
   /** A server that has lost its append-only file ignores its snapshot, and a full sync would overwrite that. */
@@ -191,7 +238,8 @@ export class Rejoining {
     return (await this.#server.shell("reading the manifest", script)) !== "";
   }
 
-  async #startEmpty(): Promise<Session> {
+  async #replaceUnloadable({ isPrimary }: Info): Promise<Session> {
+    decide({ round: "unloadable", from: this.#job.from, isSourcePrimary: isPrimary });
     await this.#keepAll(null);
     await this.#server.shell(
       "removing the append-only file",
