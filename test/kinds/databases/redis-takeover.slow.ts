@@ -198,6 +198,75 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     await assert.rejects(a.call("INCR n"), /READONLY/);
   },
 
+  "a replica is unfit until its full sync is on disk, but not during a later rewrite": async (a, b) => {
+    const problem = async (): Promise<string> => (await b.database.read()).problem ?? "none";
+    const endRewrite = (): Promise<string> =>
+      b.shell('kill -KILL $(cat /proc/$(cat "$0.pid")/task/*/children)');
+    await b.kill();
+    await b.start();
+    // Valkey can make a copy that it has stored the base of its file, and then needs no rewrite.
+    await b.call("CONFIG SET rdb-key-save-delay 30000000 repl-diskless-load swapdb");
+    await b.does(rejoin(a));
+    assert.match(await problem(), /still writing its full sync/);
+    await b.shell('cp -p "$0"/*/temp-*.incr "$0.draft"');
+    await b.call("CONFIG SET rdb-key-save-delay 0");
+    // The server's next attempts cannot create their file.
+    await b.shell('chmod 500 "$0"');
+    await endRewrite();
+    await until("the failure shows", async () => /could not write its full sync/.test(await problem()));
+    await b.shell('chmod 700 "$0"');
+    await until("a rewrite begins", () => b.call("BGREWRITEAOF"));
+    await until("it is fit", async () => /bgrewrite_status:ok/.test(await b.call("INFO")));
+    assert.equal(await problem(), "none");
+    await b.shell('cp -p "$0.draft" "$0/appendonlydir/temp-appendonly.aof.incr"');
+    await b.call("CONFIG SET rdb-key-save-delay 30000000", "BGREWRITEAOF");
+    assert.equal(await problem(), "none");
+    await a.kill();
+    await b.does(PROMOTE, SYNC);
+    await b.call("SET new 1");
+    await b.kill();
+    await b.start();
+    assert.equal(await b.call("MGET old new"), "1,1");
+  },
+
+  "an append-only file that a full disk has damaged is rewritten, once there is room": async (a) => {
+    const needsUpkeep = async (): Promise<boolean> => (await a.database.read()).needsUpkeep === true;
+    const awaitWrites = (status: string): Promise<unknown> =>
+      until(`writes are ${status}`, async () =>
+        (await a.call("INFO")).includes(`aof_last_write_status:${status}`),
+      );
+    await a.kill();
+    await a.shell('mv "$0" "$0.old"; mkdir "$0"; mount -t tmpfs -o size=80m none "$0"; cp -aT "$0.old" "$0"');
+    try {
+      await a.does(RESUME);
+      // Only a file that the running process has created can get a gap.
+      await a.rewrite();
+      await a.call("INCR n");
+      assert.equal(await needsUpkeep(), false);
+      await a.shell('cat /dev/zero > "$0/filler" || :');
+      await a.call(`SET big ${"x".repeat(20_000)}`);
+      await awaitWrites("err");
+      await a.shell('truncate -s 70m "$0/filler"');
+      await awaitWrites("ok");
+      assert.ok((await a.shell('cat "$0"/*/*.incr.aof')).includes("\0"), "the server has left no gap");
+      // The damage shows in the files, so a new agent finds it too.
+      await a.restartAgent();
+      await a.does(RESUME);
+      await until("it is noticed", needsUpkeep);
+      await a.refuses(UPKEEP, /rewriting the damaged append-only file needs/);
+      await a.shell('rm "$0/filler"');
+      await a.does(UPKEEP);
+      await until("the rewrite ends", async () => /aof_rewrite_in_progress:0/.test(await a.call("INFO")));
+      assert.equal(await needsUpkeep(), false);
+      await a.kill();
+      await a.does(RESUME);
+      assert.equal(await a.call("STRLEN big"), "20000");
+    } finally {
+      await a.kill();
+      await a.shell('umount -l "$0"');
+    }
+  },
+
   "a changed login or address costs a rejoin, but no copy": async (a, b) => {
     for (const change of [
       () => b.call("CONFIG SET masteruser pointsman"),

@@ -21,16 +21,33 @@ export interface Tail {
   readonly ranges: readonly Range[];
 }
 
+interface Manifest {
+  readonly directory: string;
+  /** The start of each file's name. */
+  readonly name: string;
+  /** The file that the last rewrite made, if there is one. */
+  readonly base: readonly string[];
+  /** The files with the commands since then, oldest first. */
+  readonly logs: readonly string[];
+}
+
+/** Null: the server keeps no append-only file. */
+export async function readManifest(session: Session, data: string): Promise<Manifest | null> {
+  const { appendonly, appenddirname = "", appendfilename: name = "" } = await session.settings("append*");
+  if (appendonly !== "yes") return null;
+  const directory = join(data, appenddirname);
+  // No marker is found in an empty list of files, so an unreadable manifest never passes for a count.
+  const text = await readFile(join(directory, `${name}.manifest`), "utf8").catch(() => "");
+  const filesOf = (type: "b" | "i"): string[] =>
+    [...text.matchAll(new RegExp(`^file "?(.+?)"? seq \\d+ type ${type}`, "gm"))].map(([, file = ""]) =>
+      join(directory, file),
+    );
+  return { directory, name, base: filesOf("b"), logs: filesOf("i") };
+}
+
 /** The files with the commands since the last rewrite, oldest first. */
-export async function logFiles(session: Session, data: string): Promise<string[]> {
-  const { appendonly, appenddirname = "", appendfilename } = await session.settings("append*");
-  if (appendonly !== "yes") return [];
-  const manifest = await readFile(join(data, appenddirname, `${appendfilename}.manifest`), "utf8").catch(
-    () => "",
-  );
-  return [...manifest.matchAll(/^file "?(.+?)"? seq \d+ type i/gm)].map(([, name = ""]) =>
-    join(data, appenddirname, name),
-  );
+export async function logFiles(session: Session, data: string): Promise<readonly string[]> {
+  return (await readManifest(session, data))?.logs ?? [];
 }
 
 /** What follows a point. Null: its marker is not in these files. */

@@ -8,6 +8,7 @@ import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
+import { AOF_PROBLEMS, AofWatch } from "./aof-watch.js";
 import { check } from "./check.js";
 import { Heartbeat } from "./heartbeat.js";
 import { historyOf, isEmpty, readMarker } from "./marker.js";
@@ -44,6 +45,7 @@ export class Redis extends Driver implements Database {
   readonly writablePaths: readonly string[];
   readonly #server: Server;
   readonly #heartbeat: Heartbeat;
+  readonly #aof: AofWatch;
   readonly #replicas: readonly Replica[];
   readonly #closing = new AbortController();
   /** For readings. Null: the server has never answered. */
@@ -56,6 +58,7 @@ export class Redis extends Driver implements Database {
     this.writablePaths = [config.data, dirname(config.config)];
     this.#server = new Server(config, place);
     this.#heartbeat = new Heartbeat(this.#server);
+    this.#aof = new AofWatch(config.data);
     this.#replicas = this.#server.others.map((site) => new Replica(this.#server, site, this.#closing.signal));
   }
 
@@ -85,7 +88,7 @@ export class Redis extends Driver implements Database {
   async #ask(session: Session): Promise<DataFacts> {
     const server = this.#server;
     const link = server.linkSettings();
-    const [info, settings, seal] = await Promise.all([
+    const [info, settings, seal, aof] = await Promise.all([
       session.info(),
       session.settings(MIN_REPLICAS, READ_ONLY, ...Object.keys(link)),
       withDeadline(
@@ -93,6 +96,7 @@ export class Redis extends Driver implements Database {
         SEAL_MS,
         null,
       ),
+      this.#aof.read(session),
     ]);
     const { timeline, position } = info;
     if (this.#heartbeat.isReplaced(info)) {
@@ -104,7 +108,8 @@ export class Redis extends Driver implements Database {
     const marker = this.#heartbeat.last(info) ?? (await readMarker(session));
     const history = historyOf(marker);
     const needsUpkeep =
-      this.#sealFor(info) !== null && (seal?.isIntact === false || settings[READ_ONLY] !== "yes");
+      (this.#sealFor(info) !== null && (seal?.isIntact === false || settings[READ_ONLY] !== "yes")) ||
+      (aof === "damaged" && this.#mayRewrite(info));
     if (info.isPrimary) {
       const streams = await Promise.all(this.#replicas.map((replica) => replica.read(session, info)));
       const impostors = streams.flatMap(({ impostor }) => impostor ?? []);
@@ -128,6 +133,7 @@ export class Redis extends Driver implements Database {
       Object.entries(link).every(([name, value]) => settings[name] === value) ||
       !(seal ?? (await readSeal(server.config.config))).isSealed;
     const following = info.isLinked && isAdmitted ? server.upstream(info) : undefined;
+    const problem = info.isCopying ? "it is in the middle of a full sync" : AOF_PROBLEMS[aof];
     return {
       role: "standby",
       timeline: reached.timeline,
@@ -135,7 +141,7 @@ export class Redis extends Driver implements Database {
       history,
       ...(following && { following }),
       ...(needsUpkeep && { needsUpkeep }),
-      ...(info.isCopying && { problem: "it is in the middle of a full sync" }),
+      ...(problem && { problem }),
     };
   }
 
@@ -145,16 +151,29 @@ export class Redis extends Driver implements Database {
     return this.#heartbeat.last(info) ? PROMOTED : null;
   }
 
-  /** Undoes changes by others that would let the server take writes without a promotion. */
+  /** Any other server has a rejoin ahead, which counts its own writes in the append-only file. */
+  #mayRewrite(info: Info): boolean {
+    return info.isLinked || this.#heartbeat.last(info) !== undefined;
+  }
+
+  /** Undoes changes that would let the server take writes without a promotion, and repairs its append-only file. */
   protected override upkeep(cancelled: AbortSignal): Promise<string> {
     const { config } = this.#server.config;
     return scoped(cancelled, async (signal) => {
       const session = await this.#server.connect(signal);
       await session.call("CONFIG", "SET", READ_ONLY, "yes");
-      const text = this.#sealFor(await session.info());
-      if (text === null || (await readSeal(config)).isIntact) return `${READ_ONLY} is on again`;
-      await writeSeal(config, text);
-      return `${config} ends with \`include "${config}.pointsman"\` again: add that line to any template of it`;
+      const info = await session.info();
+      const text = this.#sealFor(info);
+      const lines: string[] = [];
+      if (text !== null && !(await readSeal(config)).isIntact) {
+        await writeSeal(config, text);
+        lines.push(
+          `${config} ends with \`include "${config}.pointsman"\` again: add that line to any template of it`,
+        );
+      }
+      if (this.#mayRewrite(info) && (await this.#aof.read(session)) === "damaged")
+        lines.push(await this.#aof.repair(session));
+      return lines.join("; ") || `${READ_ONLY} is on again`;
     });
   }
 

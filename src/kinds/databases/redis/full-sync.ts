@@ -22,7 +22,7 @@ export const BUFFER_LIMIT = "client-output-buffer-limit";
 const DATA_PER_BUFFER = 8;
 
 /** An estimate, which compression may undercut. `info` has the section `memory`. */
-function snapshotBytes({ fields }: Info): number {
+export function snapshotBytes({ fields }: Info): number {
   return Math.min(Number(fields["used_memory"]), Number(fields["aof_current_size"]) || Infinity);
 }
 
