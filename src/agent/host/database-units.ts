@@ -1,6 +1,7 @@
 /** What a database needs of systemd: room in the agent's sandbox, its own unit, and the fence at boot. */
 import { constants } from "node:fs";
 import { access } from "node:fs/promises";
+import { join } from "node:path";
 import type { GroupResources } from "../../config/host-config.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
 import { hasSystemd, showUnits } from "./systemctl.js";
@@ -17,10 +18,28 @@ export function sandboxLines(writablePaths: readonly string[]): string[] {
   ];
 }
 
+/** The fields of a `Database` that concern units. */
+export interface UnitNeeds {
+  readonly writablePaths: readonly string[];
+  readonly beforeStart?: readonly string[];
+}
+
+/** This file exists while the agent manages the group's database. */
+export function managedFile(dataDir: string, group: string): string {
+  return join(dataDir, `managed-${group}`);
+}
+
+/** The drop-in for the database's own unit. `+` frees the command from that unit's user and sandbox. */
+export function databaseDropIn(beforeStart: readonly string[], dataDir: string, group: string): string {
+  const ifManaged = ["/bin/sh", "-c", '[ ! -e "$0" ] || exec "$@"', managedFile(dataDir, group)];
+  const words = [...ifManaged, ...beforeStart].map((word) => JSON.stringify(word).replace(/[%$]/g, "$&$&"));
+  return `[Service]\nExecStartPre=+${words.join(" ")}\n`;
+}
+
 /** None unless the agent's unit is installed. Rejects with `hands_tool_failed`. */
 export async function unitFaults(
   { database, ports }: GroupResources,
-  writablePaths: readonly string[],
+  { writablePaths, beforeStart }: UnitNeeds,
 ): Promise<HostFault[]> {
   if (!hasSystemd()) return [];
   const [agent, fence, own] = await showUnits([
@@ -46,6 +65,12 @@ export async function unitFaults(
   }
   if (own !== undefined && own.LoadState !== "loaded")
     add(`unit ${own.Id} is ${own.LoadState}: install it, or correct \`database\` in the agent's file`, true);
+  if (beforeStart && own?.LoadState === "loaded" && !own.DropInPaths.includes("/zz-pointsman-"))
+    faults.push({
+      code: "database_caution",
+      message: `${own.Id} would start writable just after its configuration was replaced: ${remedy}`,
+      blocks: false,
+    });
   if (ports !== null && fence?.UnitFileState !== "enabled")
     add(`after a reboot, the fenced ports would be open until the agent starts: ${remedy}`, false);
   return faults;

@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { HostConfig } from "../../config/host-config.js";
-import { AGENT_UNIT, FENCE_UNIT, sandboxLines } from "./database-units.js";
+import { AGENT_UNIT, databaseDropIn, FENCE_UNIT, sandboxLines } from "./database-units.js";
 import { HostError } from "./host-error.js";
 import { type Binding, dropInOf, unfitFaults } from "./service-bindings.js";
 import { bypassDropIn, LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
 import { servicesOf } from "./services.js";
-import { isStopped, mustSucceed, namesIn } from "./systemctl.js";
+import { isStopped, mustSucceed, namesIn, showUnits } from "./systemctl.js";
 
 const UNITS = "/etc/systemd/system";
 const HEADER =
@@ -16,10 +16,14 @@ const RELOAD_MS = 90_000;
 /** The agent's own time to stop, as in its unit. Unit: ms. */
 const AGENT_STOP_MS = 15_000;
 
-/** Calls `tell` with each change. Rejects with a `HostError`, or with the file system's error. */
+/**
+ * `beforeStart`: by group, that command of its database. Calls `tell` with each change. Rejects with a `HostError`, or
+ * with the file system's error.
+ */
 export async function installUnits(
   config: HostConfig & { readonly dataDir: string },
   databasePaths: readonly string[],
+  beforeStart: ReadonlyMap<string, readonly string[]>,
   tell: (change: string) => void,
 ): Promise<void> {
   const groups = await Promise.all(
@@ -38,7 +42,8 @@ export async function installUnits(
     if (unfit !== null) throw new HostError("hands_unit_unfit", `${unfit}. Nothing was changed`);
   }
   const dropIns = new Map<string, string>();
-  const add = (unit: string, text: string): void => void dropIns.set(fileOf(unit), text);
+  const add = (unit: string, text: string): void =>
+    void dropIns.set(fileOf(unit), (dropIns.get(fileOf(unit)) ?? "") + text);
 
   if (groups.length > 0 && write(join(UNITS, LEASE_TEMPLATE.name), LEASE_TEMPLATE.text, tell))
     await mustSucceed(["daemon-reload"], RELOAD_MS);
@@ -54,6 +59,12 @@ export async function installUnits(
     const isNew = !bindings.some(({ unit }) => namesIn(unit.BindsTo).includes(deadline.unit));
     if (isNew && !hasTime()) deadline.write(Number.POSITIVE_INFINITY);
     if (hasTime()) await mustSucceed(["start", deadline.unit], RELOAD_MS);
+  }
+  for (const { group, database } of config.groups) {
+    const command = beforeStart.get(group);
+    if (command === undefined || !database?.unit) continue;
+    for (const { Id } of await showUnits([database.unit]))
+      add(Id, databaseDropIn(command, config.dataDir, group));
   }
   const agentLines = sandboxLines(databasePaths);
   // Such an agent stops the services before it disarms the watchdog, and killing it meanwhile would reset the host.

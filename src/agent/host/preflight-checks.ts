@@ -38,7 +38,7 @@ import {
   writeFault,
   wrongToolFault,
 } from "./checks.js";
-import { unitFaults } from "./database-units.js";
+import { type UnitNeeds, unitFaults } from "./database-units.js";
 import { readInterfaces } from "./interface.js";
 import type { HostedServices } from "./services.js";
 
@@ -148,7 +148,7 @@ export function serviceChecks(
 }
 
 export interface CheckedDatabase {
-  readonly database: { readonly writablePaths: readonly string[] };
+  readonly database: UnitNeeds;
   faults(isSynchronous: boolean | null): Promise<readonly HostFault[]>;
 }
 
@@ -164,7 +164,7 @@ export function databaseChecks(
     return [
       () => hosted.faults(holders.entryOf(group)?.data?.isSynchronous ?? null),
       // systemd sets this variable, and an agent that it did not start has no sandbox.
-      async () => (process.env["INVOCATION_ID"] ? unitFaults(resources, hosted.database.writablePaths) : []),
+      async () => (process.env["INVOCATION_ID"] ? unitFaults(resources, hosted.database) : []),
     ].map((look) => ({
       what: "the database",
       groups: [resources],

@@ -7,6 +7,7 @@ import { hasSystemd, showUnits } from "../host/systemctl.js";
 import { commit, enable } from "./boot-links.js";
 import { joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { leftGroups } from "./record.js";
+import { removeDropIns } from "./services.js";
 
 /** Unit: ms. */
 const DATABASE_MS = 60_000;
@@ -49,10 +50,20 @@ export function describeDatabase(leaving: Leaving, resources: GroupResources): P
 }
 
 export async function releaseDatabase(leaving: Leaving, resources: GroupResources): Promise<void> {
-  if (resources.database === undefined || leaving.role === "observed") return;
+  if (resources.database === undefined) return;
   const { unit } = resources.database;
   const isPrimary = leaving.role === "primary";
   await withDatabase(leaving, resources, async (database, signal) => {
+    if (unit !== null && hasSystemd() && database.beforeStart) {
+      // A drop-in that also ties the unit to a lease goes with the services of that lease.
+      for (const { Id } of await showUnits([unit]))
+        removeDropIns(
+          leaving.config,
+          (file, text) => file.includes(`/${Id}.d/`) && !text.includes("pointsman-lease@"),
+        );
+      await commit();
+    }
+    if (leaving.role === "observed") return;
     if (unit !== null && hasSystemd() && (isPrimary || (await database.read()).role === "standby")) {
       for (const { Id } of await showUnits([unit])) await enable(Id);
       await commit();

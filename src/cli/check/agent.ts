@@ -20,6 +20,7 @@ import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
 import { shortStopFault } from "../../core/model/agents/lease.js";
+import { isCaution } from "../../core/model/status/readiness.js";
 import type { StructuredLog } from "../../io/log/levels.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
 import type { HostPort } from "../../io/net/host-port.js";
@@ -209,8 +210,8 @@ async function checkDatabases(config: AgentConfig, isFirst: boolean): Promise<Ho
     const database = databases.get(resources.group);
     if (database === undefined) continue;
     const what = `database of ${resources.group}`;
-    const units = await unitFaults(resources, database.writablePaths).catch((thrown: unknown) => [
-      { message: messageOf(thrown) },
+    const units = await unitFaults(resources, database).catch((thrown: unknown) => [
+      { code: "hands_tool_failed", message: messageOf(thrown) },
     ]);
     const faults = [
       ...(await database.check(null, isFirst)),
@@ -224,7 +225,7 @@ async function checkDatabases(config: AgentConfig, isFirst: boolean): Promise<Ho
     const found = [
       ...faults.map(({ message, blocks }) => ({ what, problem: message, isNeeded: blocks })),
       ...more.map(({ message }) => warning(`${what}, if it has \`loss: none\``, message)),
-      ...units.map(({ message }) => ({ what, problem: message, isNeeded: true })),
+      ...units.map((fault) => ({ what, problem: fault.message, isNeeded: !isCaution(fault) })),
     ];
     await database.close();
     const limit = database.whyAsynchronous === null ? "" : ", unless the group has `loss: none`";

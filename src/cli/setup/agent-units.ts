@@ -8,11 +8,13 @@ import { CliError, EXIT } from "../exit-codes.js";
 /** Calls `tell` with each change. Throws `CliError`. */
 export async function setUpUnits(config: AgentConfig, tell: (change: string) => void): Promise<void> {
   const paths = new Set<string>();
-  for (const one of (await openDatabases(config)).values()) {
+  const beforeStart = new Map<string, readonly string[]>();
+  for (const [group, one] of await openDatabases(config)) {
+    if (one.beforeStart) beforeStart.set(group, one.beforeStart);
     for (const path of [...one.writablePaths, ...((await one.pathsForCopy?.()) ?? [])]) paths.add(path);
     await one.close();
   }
-  await installUnits(config, [...paths], tell).catch((error: Error) => {
+  await installUnits(config, [...paths], beforeStart, tell).catch((error: Error) => {
     if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
     if (!("syscall" in error)) throw error;
     throw new CliError(EXIT.unavailable, "hands_data_unwritable", `${error.message}: run this as root`);

@@ -62,6 +62,8 @@ export interface Database {
   readonly whyAsynchronous: string | null;
   /** A command that ends all writes at once. It is run as root when the lease ends, even if the agent is dead. */
   readonly stopCommand: readonly string[];
+  /** A command that keeps the next start read-only. A managed server's unit runs it as root, and fails if it fails. */
+  readonly beforeStart?: readonly string[];
   /** The paths outside `stateDir` that jobs write to, for the sandbox of the agent's unit. */
   readonly writablePaths: readonly string[];
   /** Further such paths, which a copy would need, as far as the other sites answer. Never rejects. */

@@ -6,8 +6,10 @@ import { join, relative } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { managedFile } from "../../../src/agent/host/database-units.js";
 import type { GroupFault } from "../../../src/agent/host/preflight-checks.js";
 import type { Departure, LeavePlan, LeaveRole } from "../../../src/agent/leave/contract.js";
+import { STANDBY } from "../../../src/kinds/databases/redis/seal.js";
 import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
@@ -125,8 +127,10 @@ ExecReload=\nExecReload=/bin/touch /run/reloaded\nPIDFile=`,
   }
 }
 
-function onHost(name: string, body: (host: Machine) => Promise<void>): void {
-  test(name, { skip: skipWithoutSystemd() || skipWithout("/usr/sbin/nginx", "curl") }, async () => {
+function onHost(name: string, body: (host: Machine) => Promise<void>, ...programs: string[]): void {
+  test(name, {
+    skip: skipWithoutSystemd() || skipWithout("/usr/sbin/nginx", "curl", ...programs),
+  }, async () => {
     const lab = NetLab.create({ sites: 2 });
     const directory = temporaryDirectory("leave");
     const host = await Host.boot(lab, 1, directory);
@@ -361,3 +365,45 @@ onHost("a primary that loses power in the middle serves again without a lease", 
   assert.equal(await host.failures(8081), 0);
   assert.match(await host.run(`ip address show to ${VIP}`), /valid_lft forever/);
 });
+
+onHost(
+  "Redis's unit keeps a managed server read-only without its agent, until the group leaves",
+  async (host) => {
+    const config = "/etc/redis/redis.conf";
+    const mark = managedFile("/var/lib/pointsman-agent", "cache");
+    const replaceAndWrite = (): Promise<string> =>
+      host.run(`printf 'dir /var/lib/redis\\nappendonly yes\\n' > ${config}
+      systemctl reset-failed; systemctl restart redis-server; redis-cli SET key 1`);
+    const check = (): Promise<string> => host.run("pointsman agent check 2>&1 || :");
+    await host.addUnits({
+      "redis-server.service": readFileSync("/lib/systemd/system/redis-server.service", "utf8"),
+    });
+    // PrivateDevices needs these in the host's own /dev.
+    await host.run("cd /dev; mkdir -p pts shm; ln -sf pts/ptmx ptmx");
+    await host.start(
+      `  cache:
+    ports: { tcp: [6379] }
+    database: { redis: { data: /var/lib/redis, unit: redis-server, hosts: { a: 127.0.0.1, b: 127.0.0.2 } } }
+`,
+      "",
+    );
+    await host.run(`echo '${STANDBY}' > ${config}.pointsman`);
+    assert.equal(await replaceAndWrite(), "OK", "a server that is only observed is left alone");
+    await host.run(`touch ${mark}`);
+    assert.match(await replaceAndWrite(), /READONLY/);
+
+    // As after an upgrade from a release that wrote no such drop-in.
+    await host.run("rm /etc/systemd/system/redis-server.service.d/zz-*; systemctl daemon-reload");
+    assert.match(await check(), /warn.*would start writable just after/i);
+    await host.run("pointsman agent units");
+    assert.doesNotMatch(await check(), /would start writable just after/);
+
+    await host.run(`chown root: ${config}; chmod 644 ${config}; : > ${config}`);
+    await assert.rejects(host.run("systemctl restart redis-server"));
+    await host.run(`systemctl stop redis-server; chown redis: ${config}`);
+    assert.match(await replaceAndWrite(), /READONLY/);
+    await host.leave(as("standby", "cache"));
+    assert.equal(await host.run("find /etc/systemd -path '*redis-server.service.d*'"), "");
+  },
+  "redis-server",
+);

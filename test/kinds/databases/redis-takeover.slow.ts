@@ -11,6 +11,7 @@ import { makeCertificates } from "../../support/database-certificates.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
+import { exec } from "./postgresql.fixture.js";
 import { BINS, PROMOTE, RESUME, rejoin, type Site, STOP, SYNC, startPair, VERIFY } from "./redis.fixture.js";
 
 const UPKEEP = { kind: "upkeep" } as const;
@@ -196,6 +197,26 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     await a.kill();
     await a.start();
     await assert.rejects(a.call("INCR n"), /READONLY/);
+  },
+
+  "a file that was replaced gets its include back before a start, but not after a release": async (a, b) => {
+    const replaceAndRestart = async (site: Site): Promise<void> => {
+      await site.kill();
+      await site.shell(`sed -i '/^include/d; /^replicaof/d' "$0.conf"`);
+      await exec(...(site.database.beforeStart ?? assert.fail("there is no command")));
+      await site.start();
+    };
+    for (const site of [a, b]) {
+      await replaceAndRestart(site);
+      await assert.rejects(site.call("INCR n"), /READONLY/);
+    }
+    await a.does(RESUME);
+    await b.does(rejoin(a));
+    for (const site of [b, a]) {
+      await site.does({ kind: "release" });
+      await replaceAndRestart(site);
+      assert.doesNotMatch(await site.shell('cat "$0.conf"'), /^include/m);
+    }
   },
 
   "a replica is unfit until its full sync is on disk, but not during a later rewrite": async (a, b) => {

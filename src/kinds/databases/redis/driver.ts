@@ -25,7 +25,7 @@ import {
 } from "./primary.js";
 import { Rejoining } from "./rejoin.js";
 import { Replica } from "./replica.js";
-import { PROMOTED, readSeal, STANDBY, stopCommand, writeSeal } from "./seal.js";
+import { PROMOTED, readSeal, resealCommand, STANDBY, stopCommand, writeSeal } from "./seal.js";
 import { NAMES, type RedisConfig, Server } from "./server.js";
 import { type Info, isRefused, type Session } from "./session.js";
 
@@ -42,6 +42,7 @@ function scoped<T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T
 export class Redis extends Driver implements Database {
   readonly whyAsynchronous: string;
   readonly stopCommand: readonly string[];
+  readonly beforeStart: readonly string[];
   readonly writablePaths: readonly string[];
   readonly #server: Server;
   readonly #heartbeat: Heartbeat;
@@ -55,6 +56,7 @@ export class Redis extends Driver implements Database {
     super(NAMES[config.kind], place);
     this.whyAsynchronous = `${NAMES[config.kind]} acknowledges a write before any replica has it`;
     this.stopCommand = stopCommand(config.data, config.config);
+    this.beforeStart = resealCommand(config.config);
     this.writablePaths = [config.data, dirname(config.config)];
     this.#server = new Server(config, place);
     this.#heartbeat = new Heartbeat(this.#server);

@@ -16,11 +16,25 @@ export const PROMOTED = `${STANDBY}\n# promoted`;
 const quote = (...words: string[]): string =>
   words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
 
+/** Shell lines that set `c` to the server's file, `f` to the included one, and `line` to the include. */
+function prelude(config: string): string {
+  return `set -e; umask 022; c=${quote(config)}; f=$c.pointsman; line="include \\"$f\\""`;
+}
+
 /** The include must come after every `replicaof`, also one in another included file. */
+const APPEND_INCLUDE = `[ "$(grep -iE '^\\s*(include|replicaof|slaveof)\\s' "$c" | tail -n 1)" = "$line" ] || { printf '\\n%s\\n' "$line" >> "$c"; sync "$c"; }`;
+
 function writeCommand(config: string, text: string): string[] {
-  const script = `set -e; umask 022; c=${quote(config)}; f=$c.pointsman; line="include \\"$f\\""; ls "$c"
+  const script = `${prelude(config)}; ls "$c"
     echo ${quote(text)} > "$f.$$" || { rm -f "$f.$$"; exit 1; }; sync "$f.$$"; mv "$f.$$" "$f"; sync .
-    [ "$(grep -iE '^\\s*(include|replicaof|slaveof)\\s' "$c" | tail -n 1)" = "$line" ] || { printf '\\n%s\\n' "$line" >> "$c"; sync "$c"; }`;
+    ${APPEND_INCLUDE}`;
+  return ownersCommand(dirname(config), script);
+}
+
+/** Puts the include back into a file that has been replaced. It does nothing before the first seal, or after a release. */
+export function resealCommand(config: string): string[] {
+  const script = `${prelude(config)}
+    case $(cat "$f" 2>/dev/null) in ${quote(STANDBY)}*) ${APPEND_INCLUDE};; esac`;
   return ownersCommand(dirname(config), script);
 }
 
