@@ -69,7 +69,8 @@ export class AofWatch {
     const files = await Promise.all([...base, ...logs].map((file) => stat(file)));
     const { fields } = await session.info();
     if (fields["aof_rewrite_in_progress"] === "1") {
-      // Only a first rewrite puts new writes in this file. Any other updates the manifest, and a crash may leave the file.
+      // Only the first rewrite puts new writes in a temporary file. A crash may have left such a file behind, but any
+      // later rewrite begins by updating the manifest.
       const [draft, listing] = await Promise.all([
         stat(join(directory, `temp-${name}.incr`)).catch(nullIfMissing),
         stat(join(directory, `${name}.manifest`)).catch(nullIfMissing),

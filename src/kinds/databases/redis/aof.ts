@@ -50,7 +50,7 @@ export async function logFiles(session: Session, data: string): Promise<readonly
   return (await readManifest(session, data))?.logs ?? [];
 }
 
-/** What follows a point. Null: its marker is not in these files. */
+/** The writes after a point. Null: the point's marker is not in these files. */
 export async function tailAfter(
   files: readonly string[],
   point: Point,

@@ -52,7 +52,7 @@ export async function check(server: Server, signal: AbortSignal, isFirst: boolea
   const addFailure = (error: Error, site: SiteId): void => {
     if (error instanceof DatabaseError && error.code === "database_setup")
       add(error.message, site === server.place.site);
-    // That a server is down is no fault of the setup, and its own agent reports it.
+    // A stopped server is no fault of the setup, and its own agent reports it.
     else if (!isRefused(error)) add(`the server at site ${site} could not be checked: ${error.message}`);
   };
   const { kind, config, unit, hosts } = server.config;
@@ -71,7 +71,7 @@ export async function check(server: Server, signal: AbortSignal, isFirst: boolea
   const own = server.connect(signal);
   const checkSource = async (site: SiteId): Promise<void> => {
     const source = await server.connect(signal, server.address(site), 2000);
-    // The failure of its own server is reported below.
+    // A failure of this site's server is reported below.
     const ours = await own.then((session) => session.info()).catch(() => null);
     if (ours === null) return;
     for (const message of await obstacles(server, ours, source, site)) add(message);
@@ -109,14 +109,14 @@ export async function check(server: Server, signal: AbortSignal, isFirst: boolea
   return faults;
 }
 
-/** A rewritten file takes effect only at the next start. */
+/** What the running server has, but would lose at a restart because its configuration file lacks it. */
 async function restartProblem({ config: { config, user } }: Server): Promise<string | null> {
   const lines = (await readFile(config, "utf8"))
     .split("\n")
     .map((line) => line.replace(/["']/g, "").trim().split(/\s+/));
   const values = (name: string): string[] =>
     lines.filter(([first]) => first?.toLowerCase() === name).map(([, value = ""]) => value);
-  // The lines may be in another file.
+  // The settings may be in another included file.
   if (values("include").some((path) => path !== `${config}.pointsman`)) return null;
   const missing = values("appendonly").at(-1)?.toLowerCase() === "yes" ? [] : ["`appendonly yes`"];
   if (!["default", ...values("user")].includes(user) && !values("aclfile").at(-1))

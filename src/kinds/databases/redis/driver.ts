@@ -49,7 +49,7 @@ export class Redis extends Driver implements Database {
   readonly #aof: AofWatch;
   readonly #replicas: readonly Replica[];
   readonly #closing = new AbortController();
-  /** For readings. Null: the server has never answered. */
+  /** The session that readings use. Null: the server has never answered. */
   #session: Session | null = null;
 
   constructor(config: RedisConfig, place: DatabasePlace) {
@@ -103,7 +103,7 @@ export class Redis extends Driver implements Database {
     const { timeline, position } = info;
     if (this.#heartbeat.isReplaced(info)) {
       this.#heartbeat.end();
-      // It has lost its seal. This makes the agent promote it again, which looks at its data.
+      // The server has restarted without its seal. Reporting a stop makes the agent check its data before a promotion.
       if (info.isPrimary) return silent("stopped", "it has restarted");
     }
     if (info.isLoading) return silent(info.isPrimary ? "unknown" : "stopped", "it is loading its data");
@@ -147,7 +147,7 @@ export class Redis extends Driver implements Database {
     };
   }
 
-  /** Null: it is a primary that this agent has yet to promote or stop. */
+  /** The text that the included file should have. Null: the server is a primary that this agent has not promoted. */
   #sealFor(info: Info): string | null {
     if (!info.isPrimary) return STANDBY;
     return this.#heartbeat.last(info) ? PROMOTED : null;
@@ -190,7 +190,7 @@ export class Redis extends Driver implements Database {
     return [this.#server.path(), this.#server.path("appendonlydir")];
   }
 
-  /** Lengths come from the agent's markers, so writes behind its back add nothing, and it needs no fingerprints. */
+  /** No fingerprints are needed: lengths come from the agent's markers, so writes behind its back add nothing. */
   protected inspect(cancelled: AbortSignal): Promise<DataHistory> {
     return scoped(cancelled, (signal) => inspect(this.#server, this.#heartbeat, signal));
   }

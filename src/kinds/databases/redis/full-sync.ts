@@ -1,6 +1,6 @@
 /**
- * Watches a full sync, and finds beforehand what would make one fail. None of that refuses a rejoin: a partial sync may
- * do, and the server keeps its append-only file until it has loaded the copy and written a new one.
+ * Watches a full sync, and finds beforehand what would make one fail. No such finding refuses a rejoin: a partial sync
+ * may suffice, and the server keeps its append-only file until it has loaded the copy and written a new file.
  */
 import type { SiteId } from "../../../core/base/ids.js";
 import { COPY_STALL_MS_MAX } from "../../../io/limits/databases.js";
@@ -21,17 +21,17 @@ export const BUFFER_LIMIT = "client-output-buffer-limit";
 /** A rule of thumb: a copy runs at 8 MB/s while clients write 1 MB/s. */
 const DATA_PER_BUFFER = 8;
 
-/** An estimate, which compression may undercut. `info` has the section `memory`. */
+/** The estimated size of a snapshot; compression may make it smaller. Needs the section `memory`. */
 export function snapshotBytes({ fields }: Info): number {
   return Math.min(Number(fields["used_memory"]), Number(fields["aof_current_size"]) || Infinity);
 }
 
 /** Only a new major or minor version changes the snapshot's format. */
-function releaseOf({ fields }: Info): string {
+function minorVersionOf({ fields }: Info): string {
   return (fields["valkey_version"] ?? fields["redis_version"] ?? "").split(".", 2).join(".");
 }
 
-/** Each with its remedy. `source` is logged in at the site `from`, whatever its present role. */
+/** What would make a full sync fail, each with its remedy. `source` is a session at `from`, in whatever role. */
 export async function obstacles(
   server: Server,
   ours: Info,
@@ -50,11 +50,11 @@ export async function obstacles(
     found.push(
       `${sync} may fail, as that server's last snapshot did: see its log, and then run \`BGSAVE\` there`,
     );
-  if (releaseOf(theirs).localeCompare(releaseOf(ours), "en", { numeric: true }) > 0)
+  if (minorVersionOf(theirs).localeCompare(minorVersionOf(ours), "en", { numeric: true }) > 0)
     found.push(
-      `version ${releaseOf(ours)} may be unable to load ${sync}, which has ${releaseOf(theirs)}: upgrade this server`,
+      `version ${minorVersionOf(ours)} may be unable to load ${sync}, which has ${minorVersionOf(theirs)}: upgrade this server`,
     );
-  // It is stored as it arrives, and again as the base of the new append-only file.
+  // The copy is stored as it arrives, and again as the base of the new append-only file.
   await requireRoom(data, 2 * snapshotBytes(theirs), sync).catch((error: Error) => found.push(error.message));
   return found;
 }
@@ -106,7 +106,7 @@ export async function awaitStream(
       current_save_keys_processed: saved,
     } = theirs.fields;
     const isLooping = !isLoading && Number(syncs) - syncsBefore > Number(replicas) + RESTARTS_MAX;
-    // Each attempt costs the source a snapshot, and hides that the one before could not be loaded.
+    // Each attempt costs the source a snapshot, and hides that the previous copy could not be loaded.
     if (isLooping) await session.call("REPLICAOF", ...NOWHERE);
     if (await server.hasFailedSync(session)) {
       await server.start(signal);

@@ -23,7 +23,7 @@ const PING_BYTES = "*1\r\n$4\r\nping\r\n".length;
 interface Progress {
   /** The last marker that the server has accepted. */
   stored: Marker;
-  /** The last one sent: a marker without an answer may have been stored too. */
+  /** The number of the last marker sent. A marker without an answer may have been stored too. */
   beat: number;
   /** The length of the branch at the time of `measured`. */
   length: number;
@@ -43,7 +43,7 @@ function bytesBetween(before: Info, after: Info): number {
 export class Heartbeat {
   readonly #server: Server;
   #progress: Progress | null = null;
-  /** Why the last marker was refused; null: it was not. An error: the attempt has shown neither. */
+  /** Why the last marker was refused; null: it was not. An error: the outcome is unknown. */
   #failure: string | null | Error = null;
   #isBeating = false;
   #timer: NodeJS.Timeout | undefined;
@@ -99,12 +99,12 @@ export class Heartbeat {
     return this.#progress?.stored.branch.startsWith(run) === false;
   }
 
-  /** The last marker, if that is the promoted primary. FUNCTION FLUSH removes the server's own until the next one. */
+  /** The last marker, if `info` is from the promoted primary. After FUNCTION FLUSH, the server itself has none. */
   last(info: Info): Marker | undefined {
     return info.isPrimary && !this.isReplaced(info) ? this.#progress?.stored : undefined;
   }
 
-  /** One at a time, or one marker would count the other as a client's write. */
+  /** Writes markers one at a time, or one would count the other as a client's write. */
   write(session: Session): Promise<void> {
     const written = this.#writing.then(() => this.#write(session));
     this.#writing = written.catch(() => {});
@@ -135,7 +135,7 @@ export class Heartbeat {
     try {
       await store(markCommand(marker));
     } catch (error) {
-      // A full server still takes some writes, and a restore must not pass for having them.
+      // A full server still takes some writes, and the history must count them, or a restore could go unnoticed.
       if (isFull(error) && marker.length !== progress.stored.length) {
         const { maxmemory = 0 } = await session.settings("maxmemory");
         const limit = ["CONFIG", "SET", "maxmemory"] as const;

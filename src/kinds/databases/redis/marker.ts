@@ -19,7 +19,7 @@ export interface Marker {
   readonly wallMs?: number;
   /** Where the earlier branches were left, newest first. */
   readonly forks: readonly Point[];
-  /** The primary's, just before this marker. */
+  /** The primary's replication id and offset, just before this marker. */
   readonly timeline: string;
   readonly position: number;
 }
@@ -46,7 +46,7 @@ export async function readMarker(session: Session): Promise<Marker | null> {
   return JSON.parse(/^-- (\{.*)/m.exec(library?.at(-1) ?? "")?.[1] ?? "null");
 }
 
-/** `after` and `length`: where the branch of `last` ends. */
+/** The first marker of a new branch. `after` and `length` say where the branch of `last` ends. */
 export function branchOff(
   last: Marker | null,
   after: number,
@@ -77,7 +77,7 @@ export function commonPoint(ours: Marker, theirs: Marker): Point | null {
   return null;
 }
 
-/** It leaves out the writes after the marker, which a restarted server could not always measure. */
+/** The history leaves out the writes after the marker, which a restarted server could not always measure. */
 export function historyOf(marker: Marker | null): DataHistory {
   if (marker === null) return { branches: [] };
   const earlier = marker.forks.map(([id, , , length = 0]) => ({ id, length })).reverse();

@@ -31,7 +31,7 @@ export async function wasPromotedAgain(
   return Number.isNaN(changedMs) || last.wallMs === undefined ? "unknown" : changedMs > last.wallMs;
 }
 
-/** That line of the server's log. Empty: there is none since the marker. Null: unknown. */
+/** The log's last line about a promotion or a sync. Empty: there is none since the marker. Null: unknown. */
 async function lastChangeOfRole(server: Server, session: Session, last: Marker): Promise<string | null> {
   const { logfile, loglevel = "" } = await session.settings("log*");
   if (!logfile || !/debug|verbose|notice/.test(loglevel)) return null;

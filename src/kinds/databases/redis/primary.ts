@@ -25,7 +25,7 @@ import {
 } from "./session.js";
 
 export const MIN_REPLICAS = "min-replicas-to-write";
-/** Added to that setting to hold commits, so that the user's own value needs no other record. */
+/** Added to `min-replicas-to-write` to hold commits, so that the user's own value needs no other record. */
 export const HOLD = 1_000_000;
 const MAX_LAG = "min-replicas-max-lag";
 const CATCH_UP_MS = 4000;
@@ -45,7 +45,7 @@ export async function inspect(
   return historyOf(last);
 }
 
-/** CONFIG REWRITE and ACL SAVE let their users outlast a restart. */
+/** Deletes the replicas' users, which outlast a restart after CONFIG REWRITE or ACL SAVE. */
 async function lockOutReplicas(server: Server, session: Session): Promise<void> {
   for (const site of server.others) await session.call("ACL", "DELUSER", replicaUser(site));
 }
@@ -114,11 +114,11 @@ async function makeWritable(
   { holdCommits }: Promote,
 ): Promise<Info> {
   const settings = await session.settings(MIN_REPLICAS, MAX_LAG, "maxmemory");
-  // A lag of 0 turns the other setting off.
+  // A lag of 0 turns `min-replicas-to-write` off.
   const lag = Number(settings[MAX_LAG]);
   const own = lag === 0 ? 0 : Number(settings[MIN_REPLICAS]);
   const wanted = info.isPrimary ? own : (own % HOLD) + (holdCommits ? HOLD : 0);
-  // If this is not permitted, it must fail before the server is writable.
+  // If the agent may not use CONFIG SET, the job must fail before the server is writable.
   await session.call("CONFIG", "SET", MIN_REPLICAS, wanted, MAX_LAG, lag || 10);
   // Nothing may delay or refuse the marker, and no write may come before it.
   const answers = await session.atOnce(
@@ -191,7 +191,7 @@ export async function drain(server: Server, to: SiteId, signal: AbortSignal): Pr
   return `${server.product.name} is read-only, and site ${to} has every write`;
 }
 
-/** The included file stays, because the server's own may name a role that it no longer has. */
+/** The included file stays, because the server's own file may name an outdated role. */
 export async function release(server: Server, heartbeat: Heartbeat, signal: AbortSignal): Promise<string> {
   const { config, user, tls } = server.config;
   const session = await server.connect(signal);

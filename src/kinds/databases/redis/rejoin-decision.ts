@@ -86,8 +86,8 @@ export function sharesMarker(ours: Position, [branch, beat]: Point): boolean {
 }
 
 /**
- * The point after which this server's writes are its own. `wasWritable`: somebody has promoted it by hand since its last
- * marker. That matters only if the source shares the marker.
+ * The point after which this server's writes are its own. `wasWritable`: somebody has promoted it by hand since its
+ * last marker. That matters only if the source shares the marker.
  */
 export function startOfOwnWrites(
   ours: Position,

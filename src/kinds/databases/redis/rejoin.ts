@@ -1,4 +1,4 @@
-/** Makes the server a replica. It gets a login at the source only when what a full sync would discard is kept. */
+/** Makes the server a replica. It gets a login at the source only after the writes that only it has are saved. */
 import { createHash, randomUUID } from "node:crypto";
 import { stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -200,7 +200,7 @@ export class Rejoining {
     await this.#kept.copy(`snapshot-${Math.round(found.mtimeMs)}`, [file], note, this.#signal);
   }
 
-  /** The data stays in place until an operator agrees, and is then copied. `session`: null if it cannot be loaded. */
+  /** The data stays in place until an operator agrees, and is then copied. Without `session`, it cannot be loaded. */
   async #keepAll(session: Session | null): Promise<void> {
     const [server, kept, signal] = [this.#server, this.#kept, this.#signal];
     const files = await server.shell(

@@ -12,7 +12,7 @@ import { type Info, isRefused, type Session } from "./session.js";
 const FIRST_ANSWER_MS = 300;
 /** Replicas confirm every second. */
 const LIVE_SECONDS = 2;
-/** By then, a connection that the replica has left behind no longer looks live. */
+/** After this time, a connection that the replica has left behind no longer looks live. */
 const SUSPECT_MS = 4000;
 
 interface Streams {
@@ -27,7 +27,7 @@ export class Replica {
   readonly #signal: AbortSignal;
   #session: Session | null = null;
   #asking: Promise<void> | null = null;
-  /** Its last answer. Null: it is not running. */
+  /** The replica's last answer. Null: it is not running. Undefined: it has not answered yet. */
   #answer: Info | null | undefined;
   #isSilent = false;
   #suspectSinceMs: number | null = null;
@@ -55,7 +55,7 @@ export class Replica {
     const live = listed.filter(({ lagSeconds }) => lagSeconds <= LIVE_SECONDS).length;
     const isLinked = answer?.isLinked === true && answer.timeline === info.timeline;
     let confirmed = isLinked ? Math.min(position, answer.position) : null;
-    // It takes a minute to notice a cut link, but markers would arrive every second.
+    // A replica takes a minute to notice a cut link, but markers would arrive every second.
     const isCutOff =
       Number(answer?.fields["master_last_io_seconds_ago"]) > LIVE_SECONDS && confirmed !== position;
     let mayBeLive = answer === undefined || answer?.isCopying === true || (isLinked && !isCutOff);
@@ -89,7 +89,7 @@ export class Replica {
     }
   }
 
-  /** Where the connections with its login come from. `foreign`: not from its address in `hosts`. */
+  /** Where the connections with the replica's login come from. `foreign`: not from its address in `hosts`. */
   async #origins(session: Session): Promise<Record<"all" | "foreign", string[]>> {
     const { host } = this.#server.address(this.#site);
     const all = (await session.call("CLIENT", "LIST", "TYPE", "replica"))

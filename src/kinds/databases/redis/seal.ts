@@ -1,6 +1,6 @@
 /**
  * Makes every start that of a replica of nowhere, which takes no writes and lets nobody copy it. The setting is in an
- * included file, because CONFIG REWRITE on a primary would remove it from the server's own.
+ * included file, because CONFIG REWRITE on a primary would remove it from the server's own file.
  */
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -31,7 +31,7 @@ function writeCommand(config: string, text: string): string[] {
   return ownersCommand(dirname(config), script);
 }
 
-/** Puts the include back into a file that has been replaced. It does nothing before the first seal, or after a release. */
+/** Puts the include back into a replaced file. Does nothing before the first seal, or after a release. */
 export function resealCommand(config: string): string[] {
   const script = `${prelude(config)}
     case $(cat "$f" 2>/dev/null) in ${quote(STANDBY)}*) ${APPEND_INCLUDE};; esac`;
@@ -45,9 +45,9 @@ export async function writeSeal(config: string, text: string): Promise<void> {
 interface Seal {
   /** The agent's setting is included. */
   readonly isSealed: boolean;
-  /** Also, no later line could override it. */
+  /** The server is sealed, and no later line could override the setting. */
   readonly isIntact: boolean;
-  /** It is sealed, and the agent has not promoted the running server. */
+  /** The server is sealed, and the agent has not promoted the running process. */
   readonly isStandby: boolean;
   readonly startsWritable: boolean;
 }
@@ -70,7 +70,7 @@ export async function readSeal(config: string): Promise<Seal> {
 
 /**
  * Runs a script in `data` as this user, and then as the owner. With `PrivateUsers`, as in Debian's unit, only root
- * sees where the server works; without it, root in the agent's sandbox does not.
+ * sees the server's working directory; without it, root in the agent's sandbox does not.
  */
 export function asBoth(data: string, script: string): string {
   return `(cd ${quote(data)} 2>/dev/null || exit 0; ${script}) && ${quote(...ownersCommand(data, script))}`;

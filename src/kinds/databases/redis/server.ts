@@ -27,7 +27,7 @@ export interface RedisConfig extends ServerConfig {
 /** A replica as its primary lists it. */
 interface Listed {
   readonly position: number;
-  /** The time since it last confirmed. */
+  /** The time since the replica last confirmed its position. */
   readonly lagSeconds: number;
   /** False: it waits for a snapshot, or is receiving one. */
   readonly isOnline: boolean;
@@ -135,11 +135,11 @@ export class Server extends Service {
     );
   }
 
-  /** Starts it read-only unless it is running, and waits until it has loaded its data. */
+  /** Starts the server read-only unless it is running, and waits until it has loaded its data. */
   async start(signal: AbortSignal): Promise<Session> {
     const session = await this.#load(signal);
     if (!(await this.hasFailedSync(session))) return session;
-    // Its files still have what it had before. A clean stop would save the empty data set.
+    // The files still have the data from before the sync. A clean stop would save the empty data set.
     await this.kill(signal);
     return this.#load(signal);
   }

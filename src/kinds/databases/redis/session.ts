@@ -55,7 +55,7 @@ export class WritesRefused extends DatabaseError {
   }
 }
 
-/** By Node's code for a failed handshake. The first match counts. */
+/** Remedies, by Node's code for a failed handshake. The first match counts. */
 const TLS_REMEDIES = [
   [/ALTNAME/, "its certificate must name its address in `hosts`"],
   [/ALERT/, "set `tls.certFile` and `tls.keyFile` to a valid client certificate from its `tls-ca-cert-file`"],
@@ -67,9 +67,9 @@ const TLS_REMEDIES = [
 export class Session {
   readonly #client: Redis;
   readonly #where: string;
-  /** Commands only say that the connection is closed. */
+  /** The connection's first error. Failed commands only say that the connection is closed. */
   #cause: Error | undefined;
-  /** Since the last whole reply. */
+  /** The bytes received since the last whole reply. */
   #receivedBytes = 0;
 
   private constructor(client: Redis, where: string) {

@@ -6,7 +6,7 @@ import { HOLD, MIN_REPLICAS } from "./primary.js";
 import { replicaUser, type Server } from "./server.js";
 import type { Fields, Session } from "./session.js";
 
-/** The gravest first. Those that only tune speed or memory use are left out. */
+/** The settings to compare, the gravest first. Settings that only tune speed or memory use are left out. */
 const SETTINGS = [
   "databases",
   "maxmemory",
@@ -35,7 +35,7 @@ const IMPLIED_RULES = ["sanitize-payload", "resetchannels", "alldbs"];
 
 interface User {
   readonly rules: string;
-  /** Only for comparing. */
+  /** The password hashes, which are compared but never shown. */
   readonly hashes: string;
 }
 
