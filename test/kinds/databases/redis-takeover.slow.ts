@@ -288,6 +288,19 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     }
   },
 
+  "neither a restart nor a full sync makes an append-only file look damaged": async (a, b) => {
+    for (const isDiskless of ["yes", "no"]) {
+      await empty(b);
+      await a.kill();
+      await a.does(RESUME);
+      await a.call(`CONFIG SET repl-diskless-sync ${isDiskless}`, "INCR n");
+      await b.does(rejoin(a));
+      await until("the replica is fit", async () => (await b.database.read()).problem === undefined);
+      await a.call("INCR n", "WAIT 1 9000");
+      for (const site of [a, b]) assert.equal((await site.database.read()).needsUpkeep, undefined);
+    }
+  },
+
   "a changed login or address costs a rejoin, but no copy": async (a, b) => {
     for (const change of [
       () => b.call("CONFIG SET masteruser pointsman"),

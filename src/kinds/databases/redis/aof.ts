@@ -38,10 +38,9 @@ export async function readManifest(session: Session, data: string): Promise<Mani
   const directory = join(data, appenddirname);
   // No marker is found in an empty list of files, so an unreadable manifest never passes for a count.
   const text = await readFile(join(directory, `${name}.manifest`), "utf8").catch(() => "");
+  const entries = [...text.matchAll(/^file "?(.+?)"? seq \d+ type (\w)/gm)];
   const filesOf = (type: "b" | "i"): string[] =>
-    [...text.matchAll(new RegExp(`^file "?(.+?)"? seq \\d+ type ${type}`, "gm"))].map(([, file = ""]) =>
-      join(directory, file),
-    );
+    entries.filter((entry) => entry[2] === type).map(([, file = ""]) => join(directory, file));
   return { directory, name, base: filesOf("b"), logs: filesOf("i") };
 }
 
