@@ -1,10 +1,12 @@
-/** Decides how this server can become a standby of the source, and what only it has. It changes nothing. */
+/** Compares this server's log with the source's, to gather the facts for `decideRejoin`. It changes nothing. */
 import { createHash } from "node:crypto";
+import { assert } from "../../../core/base/assert.js";
 import { Kept } from "../kept.js";
 import { RECEIVED } from "./reading.js";
+import { type Count, decideRejoin, type RejoinFacts } from "./rejoin-decision.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
-import { historyFile, Log, parseHistory } from "./wal.js";
+import { historyFile, Log, parseHistory, type Span } from "./wal.js";
 
 export interface Source {
   readonly session: Session;
@@ -16,20 +18,49 @@ export interface Source {
   readonly history: string | null;
 }
 
-export interface Surplus {
+/** The part of the log that only this site has. */
+interface OwnLog {
+  /** What an operator's consent names. */
   readonly id: string;
-  readonly transactions: number | null;
+  /** Where it begins; 0: that is unknown. */
   readonly fork: number;
-  /** The log since the fork, relative to the data directory. */
+  /** Relative to the data directory. */
   readonly files: readonly string[];
 }
 
+export interface Surplus extends OwnLog {
+  /** Null: they cannot be counted. */
+  readonly transactions: number | null;
+}
+
+/** A decision, with the log that carrying it out would discard. */
 export interface Verdict {
   readonly way: "follow" | "rewind" | "copy";
+  readonly reason: string;
   readonly surplus?: Surplus;
 }
 
+/** `ownLog` is left out only if there is no transaction to discard. */
+interface Comparison {
+  readonly facts: RejoinFacts;
+  readonly ownLog?: OwnLog;
+}
+
 export async function compare(server: Server, source: Source, signal: AbortSignal): Promise<Verdict> {
+  return verdictOn(await gather(server, source, signal));
+}
+
+export function verdictOn({ facts, ownLog }: Comparison): Verdict {
+  const decision = decideRejoin(facts);
+  const { reason } = decision;
+  const way = decision.kind === "keep and copy" ? "copy" : decision.kind;
+  if (decision.kind === "follow" || decision.discards === 0) return { way, reason };
+  assert(ownLog !== undefined, "discarded transactions have a log");
+  const transactions = decision.discards === "unknown" ? null : decision.discards;
+  return { way, reason, surplus: { ...ownLog, transactions } };
+}
+
+async function gather(server: Server, source: Source, signal: AbortSignal): Promise<Comparison> {
   const { session } = source;
   const { system, checkpoint } = await server.control();
   const received =
@@ -40,80 +71,94 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
     received === null ? 0 : Number(await server.sql.run("SELECT pg_last_wal_replay_lsn() - '0/0'", signal));
   const log = await Log.open(server, signal);
   const theirs = parseHistory(source.history, source.timeline);
-  const differs = log.history.findIndex(
-    ({ timeline, begin }, at) => theirs[at]?.timeline !== timeline || theirs[at].begin !== begin,
-  );
-  const shared = system !== source.system ? [] : log.history.slice(0, differs < 0 ? undefined : differs);
-  const last = shared.at(-1);
-  // Asked after our own position, so that a standby that streams is never ahead of it.
+  const common = commonTimelines(log.history, theirs);
+  const hasOwnTimeline = common.length < log.history.length;
+  const shared = system === source.system ? common : [];
+  const isSameTimelineNumber = log.timeline === source.timeline;
+  const isOnSameTimeline = isSameTimelineNumber && !hasOwnTimeline;
+  const matches = (end: number): Promise<boolean | null> => log.matches(session, theirs, end);
+  // The source's position is read after our own, so that a standby that streams is never ahead of it.
   const findFork = async (): Promise<number> =>
     Math.min(
-      last?.end ?? 0,
+      shared.at(-1)?.end ?? 0,
       theirs[shared.length - 1]?.end ?? 0,
       Number(await session.run("SELECT pg_current_wal_flush_lsn() - '0/0'", signal)),
     );
 
   // The common case needs no scan of the log: a standby has lost its stream.
-  if (
-    received !== null &&
-    differs < 0 &&
-    log.timeline === source.timeline &&
-    received <= (await findFork()) &&
-    (await log.matches(session, theirs, received))
-  )
-    return { way: "follow" };
+  if (received !== null && isOnSameTimeline && received <= (await findFork()) && (await matches(received)))
+    return { facts: { log: "behind", sourceHasRest: true } };
 
   const end = await log.end();
-  const surplus = (fork: number, transactions: number | null): Surplus => ({
+  const logSince = (fork: number): OwnLog => ({
     id: createHash("sha256")
       .update(`${system} ${log.timeline} ${end ?? checkpoint} ${source.system} ${fork}`)
       .digest("hex")
       .slice(0, 12),
-    transactions,
     fork,
     files: [
       ...log.segmentsBetween(fork, end ?? 0).map((name) => `pg_wal/${name}`),
       ...(log.history.length > 1 ? [historyFile(log.timeline)] : []),
     ],
   });
-  const uncounted: Verdict = { way: "copy", surplus: surplus(0, null) };
-  if (last === undefined || end === null) return uncounted;
-  // Only a running server shows that its log was overwritten, so that finding must outlast a stop.
-  if ((await new Kept(server.place).last())?.id === uncounted.surplus?.id) return uncounted;
-  const since = async (fork: number, way: Verdict["way"]): Promise<Verdict> => {
-    const transactions = end <= fork ? 0 : await log.commitsBetween(fork, end);
-    return {
-      way: transactions === null ? "copy" : way,
-      ...(transactions === 0 ? {} : { surplus: surplus(fork, transactions) }),
-    };
-  };
+  const wholeLog = logSince(0);
+  if (shared.length === 0) return { facts: { log: "unrelated" }, ownLog: wholeLog };
+  if (end === null) return { facts: { log: "unknown" }, ownLog: wholeLog };
+  // Only a running server shows that its log was overwritten, so an earlier attempt's finding must outlast a stop.
+  if ((await new Kept(server.place).last())?.id === wholeLog.id)
+    return { facts: { log: "unknown" }, ownLog: wholeLog };
 
   const fork = await findFork();
-  // It has applied records that a later stream has overwritten.
-  if ((replayed > fork && end <= fork) || (await log.isOverwritten(replayed))) return uncounted;
-  const isSame = await log.matches(session, theirs, Math.min(end, fork));
-  const isSameNumber = log.timeline === source.timeline;
+  const isOverwritten = (replayed > fork && end <= fork) || (await log.isOverwritten(replayed));
+  if (isOverwritten) return { facts: { log: "overwritten" }, ownLog: wholeLog };
+
+  const countSince = async (from: number): Promise<Count> =>
+    end <= from ? 0 : ((await log.commitsBetween(from, end)) ?? "unknown");
   // A primary with less of its own timeline than the source has was restored, and may have been written to since.
-  const isSuspect = async (): Promise<boolean> =>
-    (await server.wasPrimary()) && ((isSameNumber && differs < 0) || (await log.endOfRecovery()) < fork);
-  if (isSame === false || (isSame === null && (await isSuspect()))) {
+  const mayBeRestored = async (): Promise<boolean> =>
+    (await server.wasPrimary()) && (isOnSameTimeline || (await log.endOfRecovery()) < fork);
+  const isSame = await matches(Math.min(end, fork));
+  if (isSame === false || (isSame === null && (await mayBeRestored()))) {
     // An older copy may differ only by what its restarts have added.
     const { position } = await log.beforeShutdowns(await log.endOfRecovery());
-    if (position <= fork && (await log.matches(session, theirs, position))) return { way: "copy" };
-    // The histories are wrong about the fork, and pg_rewind would believe them.
+    if (position <= fork && (await matches(position)))
+      return { facts: { log: "rewritten", ownTransactions: 0 } };
     // A restored source begins its new timeline only after the records of its own crash recovery.
-    const isAfterRestore = !isSameNumber && differs < 0 && !(await server.wasPrimary());
-    const actual = isAfterRestore ? await log.firstDifference(session, theirs, Math.min(end, fork)) : null;
-    if (actual !== null) return since(actual, "copy");
-    for (const { begin } of shared.slice(1).reverse())
-      if (await log.matches(session, theirs, begin)) return since(begin, "copy");
-    return uncounted;
+    const isSourceRestored = !isSameTimelineNumber && !hasOwnTimeline && !(await server.wasPrimary());
+    const difference = isSourceRestored
+      ? await log.firstDifference(session, theirs, Math.min(end, fork))
+      : null;
+    const actualFork = difference ?? (await lastMatchingBegin(shared, matches));
+    const ownTransactions = actualFork === null ? "unknown" : await countSince(actualFork);
+    return { facts: { log: "rewritten", ownTransactions }, ownLog: logSince(actualFork ?? 0) };
   }
-  if (end > fork || differs >= 0) return since(fork, isSame && !isSameNumber ? "rewind" : "copy");
-  // After a switch of segments, it needs only the next one.
-  const next = `pg_wal/${log.segment(theirs, received ?? end)}`;
-  return {
-    way:
-      isSame || (await session.holds(`(pg_stat_file('${next}', true)).size > 0`, signal)) ? "follow" : "copy",
-  };
+
+  if (end > fork || hasOwnTimeline) {
+    const [ownTransactions, isSameBeforeFork] = [await countSince(fork), isSame ?? "unknown"] as const;
+    return {
+      facts: { log: "forked", ownTransactions, isSameBeforeFork, isSameTimelineNumber },
+      ownLog: logSince(fork),
+    };
+  }
+
+  // After a switch of segments, the standby needs only the next one.
+  const hasNext = `(pg_stat_file('pg_wal/${log.segment(theirs, received ?? end)}', true)).size > 0`;
+  return { facts: { log: "behind", sourceHasRest: isSame ?? (await session.holds(hasNext, signal)) } };
+}
+
+/** Our timelines, up to the first that the source does not have with the same beginning. */
+function commonTimelines(ours: readonly Span[], theirs: readonly Span[]): readonly Span[] {
+  const firstOwn = ours.findIndex(
+    ({ timeline, begin }, at) => theirs[at]?.timeline !== timeline || theirs[at].begin !== begin,
+  );
+  return firstOwn < 0 ? ours : ours.slice(0, firstOwn);
+}
+
+/** The beginning of the newest timeline before which both servers have the same bytes. Null: there is none. */
+async function lastMatchingBegin(
+  shared: readonly Span[],
+  matches: (end: number) => Promise<boolean | null>,
+): Promise<number | null> {
+  for (const { begin } of shared.slice(1).reverse()) if (await matches(begin)) return begin;
+  return null;
 }

@@ -7,7 +7,7 @@ import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
-import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
+import { compare, type Source, type Surplus, type Verdict, verdictOn } from "./compare.js";
 import { keepData, removeOldData } from "./old-data.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
@@ -45,7 +45,9 @@ export function rejoin(
     const streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
     if (await server.sql.holds(streams, signal).catch(() => false))
       await server.proveReplicationLogin(from, signal);
-    const { way, surplus }: Verdict = hasDatabase ? await evaluate(server, source, signal) : { way: "copy" };
+    const { way, reason, surplus } = hasDatabase
+      ? await evaluate(server, source, signal)
+      : verdictOn({ facts: { log: "none" } });
 
     const kept = new Kept(server.place);
     const last = await kept.last();
@@ -57,20 +59,14 @@ export function rejoin(
       const keptIn = transactions === null ? server.config.data : await keepLog(server, surplus, signal);
       const limit = job.isCovered ? await mostWaiting(server, session, signal) : DISCARD_MAX;
       await kept.requireConsent({ id, transactions, keptIn }, job, limit).catch(startAndFail);
-      if (transactions === null)
-        keep = async () =>
-          kept.record({
-            id,
-            transactions,
-            isWaiting: false,
-            keptIn: await keepData(server, kept, id, signal),
-          });
+      if (transactions === null) keep = () => keepDatabase(server, kept, id, signal);
     } else if (last?.isWaiting) await kept.record(null);
 
     await createSlots(session, [server.place.site], signal);
     if (hasDatabase) await createNewDirectories(server, session);
     let failure: string | null = null;
     if (way !== "follow") {
+      report(`preparing a ${way}, because ${reason}`);
       const rebuild = new Rebuild(server, from, source, signal, report);
       const plan = await rebuild.prepare().catch(startAndFail);
       if (way === "rewind") failure = await rebuild.rewind();
@@ -110,6 +106,11 @@ function keepLog(
     note,
     signal,
   );
+}
+
+async function keepDatabase(server: Server, kept: Kept, id: string, signal: AbortSignal): Promise<void> {
+  const keptIn = await keepData(server, kept, id, signal);
+  await kept.record({ id, transactions: null, isWaiting: false, keptIn });
 }
 
 export async function readSource(

@@ -50,19 +50,23 @@ export async function resetUnlogged(files: Installation, savesNext: boolean): Pr
 }
 
 /** Whether tables were saved after a shutdown whose checkpoint is still the last record of the log. */
-export async function hasSavedUnlogged(files: Installation, signal: AbortSignal): Promise<boolean> {
+export async function hasSavedUnlogged(
+  files: Installation,
+  signal: AbortSignal,
+): Promise<boolean | "unknown"> {
   const saved = await files.bytes(CONTROL);
   if (saved === null || saved.length < 40) return false;
   const { system, checkpoint, isInRecovery } = await files.control();
   const isSame = `${saved.readBigInt64LE(0)}` === system && Number(saved.readBigUInt64LE(32)) === checkpoint;
   if (!isSame || !isInRecovery) return false;
   const log = await Log.open(files, signal);
-  return (await log.end().catch(() => null)) === checkpoint + CHECKPOINT_BYTES;
+  const end = await log.end().catch(() => null);
+  return end === null ? "unknown" : end === checkpoint + CHECKPOINT_BYTES;
 }
 
 /** For a stopped primary that is about to resume. A failure is no reason to stay down, so it resolves with a remark. */
 export async function putUnloggedBack(files: Installation, signal: AbortSignal): Promise<string> {
-  if (!(await hasSavedUnlogged(files, signal))) return "";
+  if ((await hasSavedUnlogged(files, signal)) !== true) return "";
   return files.shell("keeping its unlogged tables", PUT_BACK, [], { signal }).then(
     () => ", and has kept its unlogged tables",
     (error: Error) => `, but ${error.message}`,
