@@ -27,6 +27,14 @@ const SLOW_PROOF_MS = 3000;
 /** A copy has had time to start and follow by then. */
 const OLD_DATA_MS = 3_600_000;
 
+interface Proof {
+  readonly problem: string | null;
+  readonly untilMs: number;
+}
+
+/** What `checkCopy` has found about each site, where that took too long to repeat in every check. */
+const slowProofs = new WeakMap<Server, Map<SiteId, Proof>>();
+
 /** `caution`: it may be intended, so monitoring ignores it. */
 export type Add = (message: string, blocks?: boolean | "caution") => void;
 
@@ -241,7 +249,9 @@ async function checkLogin(
 
 async function checkCopy(server: Server, site: SiteId, add: Add): Promise<void> {
   const startMs = performance.now();
-  let proof = server.slowProofs.get(site);
+  const proofs = slowProofs.get(server) ?? new Map<SiteId, Proof>();
+  slowProofs.set(server, proofs);
+  let proof = proofs.get(site);
   if (proof === undefined || startMs > proof.untilMs) {
     const signal = abortAfter(PROOF_MS);
     const problem = await server
@@ -254,7 +264,7 @@ async function checkCopy(server: Server, site: SiteId, add: Add): Promise<void> 
     const tookMs = performance.now() - startMs;
     proof = { problem, untilMs: startMs + 30 * tookMs };
     // A database with very many files must not be kept busy with this.
-    if (tookMs > SLOW_PROOF_MS) server.slowProofs.set(site, proof);
+    if (tookMs > SLOW_PROOF_MS) proofs.set(site, proof);
   }
   if (proof.problem !== null) add(`a rejoin from site ${site} may fail: ${proof.problem}`);
 }

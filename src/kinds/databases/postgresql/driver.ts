@@ -13,7 +13,7 @@ import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
 import type { PostgresqlConfig } from "./installation.js";
 import { abandonedSlots, describeSlots } from "./leave.js";
-import { release, sync, verify } from "./primary.js";
+import { release, StandbySync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
 import { ProfileUpkeep } from "./profile.js";
 import { promote } from "./promotion.js";
@@ -32,6 +32,7 @@ export class Postgresql extends Driver implements Database {
   readonly stopCommand: readonly string[];
   readonly #server: Server;
   readonly #streams: Streams;
+  readonly #sync: StandbySync;
   readonly #reader: Reader;
   readonly #guard: GuardUpkeep;
   readonly #profile: ProfileUpkeep;
@@ -42,6 +43,7 @@ export class Postgresql extends Driver implements Database {
     this.stopCommand = stopCommand(config.data);
     this.#server = new Server(config, place);
     this.#streams = new Streams(this.#server);
+    this.#sync = new StandbySync(this.#server, this.#streams);
     this.#reader = new Reader(this.#server, this.#streams);
     this.#guard = new GuardUpkeep(this.#server, this.#reader.session);
     this.#profile = new ProfileUpkeep(this.#server);
@@ -99,7 +101,7 @@ export class Postgresql extends Driver implements Database {
         return message;
       }
       case "sync":
-        return sync(server, this.#streams, job, signal);
+        return this.#sync.run(job, signal);
       case "verify":
         return verify(server, signal);
       case "drain":

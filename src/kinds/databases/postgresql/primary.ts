@@ -22,48 +22,57 @@ export async function proveWait(server: Server, signal: AbortSignal): Promise<vo
   await server.sql.runSlow("CHECKPOINT; CHECKPOINT", signal);
 }
 
-export async function sync(
-  server: Server,
-  streams: Streams,
-  { sites, awaitsStandby }: Sync,
-  signal: AbortSignal,
-): Promise<string> {
-  const { sql } = server;
-  if ((await server.role(signal)) !== "primary")
-    throw new DatabaseError("PostgreSQL does not answer as a primary");
-  for (const site of sites) server.address(site);
-  const { impostors } = sites.length === 0 ? {} : await streams.read(signal);
-  const impostor = impostors?.find(({ site }) => sites.includes(site));
-  if (impostor !== undefined)
-    throw new DatabaseError(
-      `another server would confirm commits for site ${impostor.site}: give the one at ${impostor.address} its own application_name and primary_slot_name`,
-    );
-  const names = awaitsStandby ? NO_STANDBY : standbyNames(sites);
-  if (names !== "" && !(await sql.holds(IS_DURABLE, signal)))
-    throw new DatabaseError(
-      "`loss: none` needs `synchronous_commit = on` and `fsync = on` in postgresql.conf",
-      "database_setup",
-    );
-  const before = await sql.run(NAMES, signal);
-  server.isWaitProven = names !== "" && (before === HOLD || (before !== "" && server.isWaitProven));
-  // No commit can be released during the checkpoints below, so the long one comes before they begin to wait.
-  if (names !== "" && before === "") await sql.runSlow("CHECKPOINT", signal);
-  await server.apply({ synchronous_standby_names: names }, signal);
-  if (names === "") {
-    // It returns once the checkpointer has released the commits.
-    await sql.runSlow(WRITE, signal);
-    return "commits wait for no other site";
+/** The `sync` job. */
+export class StandbySync {
+  readonly #server: Server;
+  readonly #streams: Streams;
+  /** The checkpointer is known to have told the backends that commits wait. */
+  #isWaitProven = false;
+
+  constructor(server: Server, streams: Streams) {
+    this.#server = server;
+    this.#streams = streams;
   }
-  if (!server.isWaitProven) await proveWait(server, signal);
-  server.isWaitProven = true;
-  // A sender that has not loaded the setting could still release commits for a site that is no longer listed.
-  const isListed = `lower(application_name) = ANY ('{${sites.map(slotOf).join()}}')`;
-  const isLoaded = `NOT EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn AND (sync_priority > 0) <> (${isListed}))`;
-  if (!(await poll(() => sql.holds(isLoaded, signal), signal, 3000)))
-    throw new DatabaseError("a WAL sender has not loaded synchronous_standby_names yet");
-  // Waiting commits are only looked at when a standby replies, so give it something to reply to.
-  await sql.run(LOCAL_WRITE, signal);
-  return `commits wait for ${sites.join(" and ") || "a standby"}`;
+
+  async run({ sites, awaitsStandby }: Sync, signal: AbortSignal): Promise<string> {
+    const server = this.#server;
+    const { sql } = server;
+    if ((await server.role(signal)) !== "primary")
+      throw new DatabaseError("PostgreSQL does not answer as a primary");
+    for (const site of sites) server.address(site);
+    const { impostors } = sites.length === 0 ? {} : await this.#streams.read(signal);
+    const impostor = impostors?.find(({ site }) => sites.includes(site));
+    if (impostor !== undefined)
+      throw new DatabaseError(
+        `another server would confirm commits for site ${impostor.site}: give the one at ${impostor.address} its own application_name and primary_slot_name`,
+      );
+    const names = awaitsStandby ? NO_STANDBY : standbyNames(sites);
+    if (names !== "" && !(await sql.holds(IS_DURABLE, signal)))
+      throw new DatabaseError(
+        "`loss: none` needs `synchronous_commit = on` and `fsync = on` in postgresql.conf",
+        "database_setup",
+      );
+    const before = await sql.run(NAMES, signal);
+    this.#isWaitProven = names !== "" && (before === HOLD || (before !== "" && this.#isWaitProven));
+    // No commit can be released during the checkpoints below, so the long one comes before they begin to wait.
+    if (names !== "" && before === "") await sql.runSlow("CHECKPOINT", signal);
+    await server.apply({ synchronous_standby_names: names }, signal);
+    if (names === "") {
+      // It returns once the checkpointer has released the commits.
+      await sql.runSlow(WRITE, signal);
+      return "commits wait for no other site";
+    }
+    if (!this.#isWaitProven) await proveWait(server, signal);
+    this.#isWaitProven = true;
+    // A sender that has not loaded the setting could still release commits for a site that is no longer listed.
+    const isListed = `lower(application_name) = ANY ('{${sites.map(slotOf).join()}}')`;
+    const isLoaded = `NOT EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn AND (sync_priority > 0) <> (${isListed}))`;
+    if (!(await poll(() => sql.holds(isLoaded, signal), signal, 3000)))
+      throw new DatabaseError("a WAL sender has not loaded synchronous_standby_names yet");
+    // Waiting commits are only looked at when a standby replies, so give it something to reply to.
+    await sql.run(LOCAL_WRITE, signal);
+    return `commits wait for ${sites.join(" and ") || "a standby"}`;
+  }
 }
 
 export async function verify(server: Server, signal: AbortSignal): Promise<string> {

@@ -8,7 +8,7 @@ import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict, verdictOn } from "./compare.js";
-import { keepData, removeOldData } from "./old-data.js";
+import { keepData } from "./old-data.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
 import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, readConfiguration, removeTargets } from "./recovery.js";
@@ -74,8 +74,7 @@ export function rejoin(
       report("replaying the log");
     }
     await follow(server, from, source, signal);
-    await removeOldData(server);
-    server.hasOldData = false;
+    await server.removeOldData();
     const how = way === "follow" ? "" : `, after a ${failure === null ? way : `copy (${failure})`}`;
     return { how };
   });

@@ -18,7 +18,7 @@ import { detached, run, stopUnit } from "../programs.js";
 import { readAdopted, saveAdopted } from "./adopted.js";
 import { formatOptions } from "./conninfo.js";
 import { Installation } from "./installation.js";
-import { OLD } from "./old-data.js";
+import { OLD, removeOldData } from "./old-data.js";
 import {
   findProcesses,
   isMemoryInUse,
@@ -56,12 +56,8 @@ export class Server extends Installation {
     `add \`${name} = ${value}\` to postgresql.conf`;
   /** libpq's options for connections to other sites, as of the last `loadSecurity`. */
   security: Settings = this.config.security;
-  /** The checkpointer is known to have told the backends that commits wait. */
-  isWaitProven = false;
   /** The database that a copy has replaced is still there. */
-  hasOldData = false;
-  /** What the check has found about copying each site, where that took too long to repeat every time. */
-  readonly slowProofs: Map<SiteId, { readonly problem: string | null; readonly untilMs: number }> = new Map();
+  #hasOldData = false;
   /** Identifies the last server that ran here, even if its directory is then moved or unreadable. */
   #lastSeen: PidFile | null = null;
   #unitStopped: Promise<unknown> = Promise.resolve();
@@ -84,7 +80,7 @@ export class Server extends Installation {
         );
       // The memory's key is the directory's inode, so a copied pid file does not count.
       if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
-      this.hasOldData = await exists(this.path(OLD));
+      this.#hasOldData = await exists(this.path(OLD));
       // For `followed`. A failure shows at the next connection to another site.
       await this.loadSecurity().catch(() => {});
       return {
@@ -149,8 +145,14 @@ export class Server extends Installation {
   /** The site that a standby with this primary_conninfo follows. */
   followed(conninfo: string): SiteId | undefined {
     // An interrupted rejoin must be repeated, or the old data would stay for ever.
-    if (this.hasOldData) return undefined;
+    if (this.#hasOldData) return undefined;
     return this.others.find((site) => this.upstream(site)["primary_conninfo"] === conninfo);
+  }
+
+  /** For when the server follows. */
+  async removeOldData(): Promise<void> {
+    await removeOldData(this);
+    this.#hasOldData = false;
   }
 
   async remote<T>(address: HostPort, work: (session: Session) => Promise<T>, more = ""): Promise<T> {
