@@ -24,14 +24,14 @@ export async function checkTls(server: Server, settings: Settings | null, add: A
     const problem = path?.startsWith("/") ? await fileProblem(server, option, path) : null;
     // libpq ignores some missing files, so a connection may always have done without.
     if (problem !== null)
-      add(problem, server.ownsStandbyNames && option in server.config.security ? false : "caution");
+      add(problem, !server.isUnderPatroni && option in server.config.security ? false : "caution");
   }
   const own = security["sslmode"]?.startsWith("verify") ? settings?.["ssl_cert_file"] : undefined;
   for (const path of [security["sslcert"], security["sslrootcert"], own]) {
     const problem = path ? await expiryProblem(resolve(server.path(), path), "reload PostgreSQL") : null;
     if (problem !== null) add(problem);
   }
-  if (server.ownsStandbyNames) await checkFormer(server, add);
+  if (!server.isUnderPatroni) await checkFormer(server, add);
 }
 
 async function fileProblem(server: Server, option: string, path: string): Promise<string | null> {
@@ -66,7 +66,7 @@ async function checkFormer(server: Server, add: Add): Promise<void> {
 /** Only a standby's options can be seen from another site, so the primary's host reports for both. */
 export async function checkDirections(server: Server, site: SiteId, at: Session, add: Add): Promise<void> {
   // The check of the role reports a missing grant.
-  const line = server.ownsStandbyNames ? await at.run(STREAMS_WITH).catch(() => "") : "";
+  const line = server.isUnderPatroni ? "" : await at.run(STREAMS_WITH).catch(() => "");
   if (line === "") return;
   const report = (weaker: SiteId, stronger: SiteId, lost: string): void => {
     if (lost !== "")
@@ -82,7 +82,7 @@ export async function checkDirections(server: Server, site: SiteId, at: Session,
 /** What to do if TLS is why a login at `site` has failed; null: it is not. */
 export function tlsRemedy(server: Server, site: SiteId, { message }: Error): string | null {
   const key = (ours: string, patronis: string): string =>
-    server.ownsStandbyNames ? `\`${ours}\`` : `Patroni's \`${patronis}\``;
+    server.isUnderPatroni ? `Patroni's \`${patronis}\`` : `\`${ours}\``;
   if (message.includes("does not match host name"))
     return `write a name from its certificate in \`hosts.${site}\`, or add this one to the certificate`;
   if (/certificate verify failed|root certificate file/.test(message))

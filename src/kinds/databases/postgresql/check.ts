@@ -88,7 +88,7 @@ export async function check(
       checkSettings(server, settings, isSynchronous === true, add);
       await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
       await checkSlots(server, sql, settings, add).catch(unchecked("the replication slots"));
-      await unloggedCaution(server, !server.ownsStandbyNames, settings["restore_command"] !== "").then(
+      await unloggedCaution(server, server.isUnderPatroni, settings["restore_command"] !== "").then(
         (caution) => caution !== null && add(caution, "caution"),
         unchecked("unlogged tables"),
       );
@@ -149,7 +149,7 @@ async function checkEntries(server: Server, add: Add, signal: AbortSignal): Prom
     const obstacle = entry === "" ? await new OwnFiles(server).rewindObstacle() : null;
     if (obstacle !== null) add(obstacle, "caution");
     // Patroni rewrites the recovery settings at every start.
-    if (server.ownsStandbyNames && !(await server.isRestoring()))
+    if (!server.isUnderPatroni && !(await server.isRestoring()))
       for (const problem of await recoveryProblems(server, await server.isSealed())) add(problem);
   }
   const old = await stat(server.path(OLD)).catch(nullIfMissing);
@@ -176,7 +176,7 @@ async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean
   for (const line of await texts(`${place} WHERE error ~ '^(syntax|unrecognized)'`))
     add(`${line} has an error, so PostgreSQL cannot reload or start: correct it`, true);
   for (const line of await texts(
-    `${place} WHERE name = 'synchronous_standby_names' AND setting !~ '^$|pointsman_' AND ${server.ownsStandbyNames}`,
+    `${place} WHERE name = 'synchronous_standby_names' AND setting !~ '^$|pointsman_' AND ${!server.isUnderPatroni}`,
   ))
     add(
       `${line} sets synchronous_standby_names, which the agent overrides according to \`data.loss\`: remove that line`,

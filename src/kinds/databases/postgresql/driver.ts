@@ -69,7 +69,7 @@ export class Postgresql extends Driver implements Database {
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
-    return this.#reader.writes.whyNone(hasDiskFailed);
+    return this.#reader.writes.writeFailure(hasDiskFailed);
   }
 
   pathsForCopy(): Promise<readonly string[]> {

@@ -59,7 +59,7 @@ export class GuardUpkeep {
     const server = this.#server;
     return (
       (isPrimary ? await server.isSealed() : (await server.text(SIGNAL)) !== null) &&
-      (await isGuarded(server, isPrimary || "standby")) &&
+      (await isGuarded(server, isPrimary ? "primary" : "standby")) &&
       Object.keys(await this.#lostSettings(this.#readings)).length === 0
     );
   }

@@ -105,11 +105,11 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
 export async function release(server: Server, signal: AbortSignal): Promise<string> {
   if ((await server.contents()) !== "database") return "there is no database";
   const role = await server.role(signal);
-  if ((await server.text(SIGNAL)) === "") await guardArchive(server, false);
+  if ((await server.text(SIGNAL)) === "") await guardArchive(server, "none");
   const settings = { synchronous_standby_names: "" };
   await (role === null ? storeSettings(server, settings) : server.apply(settings, signal));
   if (role !== "primary") return "PostgreSQL stays read-only";
-  if (await guardArchive(server, false)) await server.sql.run("SELECT pg_reload_conf()", signal);
+  if (await guardArchive(server, "none")) await server.sql.run("SELECT pg_reload_conf()", signal);
   await server.write(SIGNAL, null);
   return "commits wait for no other site, and PostgreSQL starts writable";
 }

@@ -146,7 +146,7 @@ export class Reader {
   }
 
   #primary({ timeline, position, activity, names, durable, served, retained }: Primary): DataFacts {
-    const { others, ownsStandbyNames } = this.#server;
+    const { others, isUnderPatroni } = this.#server;
     const named = others.filter((site: SiteId) => names.split(/\W+/).includes(slotOf(site)));
     const isOurs = names === standbyNames(named) || names === NO_STANDBY;
     return {
@@ -156,7 +156,7 @@ export class Reader {
       activity,
       waitsFor: isOurs && durable ? named : [],
       // The user's own setting matches nobody once their standby has been adopted under our name.
-      holdsCommits: names === HOLD || (ownsStandbyNames && names !== "" && !(isOurs && durable) && !served),
+      holdsCommits: names === HOLD || (!isUnderPatroni && names !== "" && !(isOurs && durable) && !served),
       ...(names === NO_STANDBY && { awaitsStandby: true }),
       retainedBytes: retained,
     };

@@ -40,6 +40,9 @@ const LINE = /^[ \t]*([\w.]+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|\\.|'')*)'|([^\s#]*)
 /** PostgreSQL's own limit on nested includes. */
 const DEPTH_MAX = 10;
 
+/** Which guard goes before the user's restore_command. */
+type Guard = "primary" | "standby" | "none";
+
 interface Line {
   readonly file: string;
   readonly name: string;
@@ -66,28 +69,28 @@ export async function removeTargets(files: Installation): Promise<boolean> {
 }
 
 /** Adds a primary's or a standby's guard, or removes it. Resolves with whether a running server must reload. */
-export async function guardArchive(files: Installation, guard: boolean | "standby"): Promise<boolean> {
+export async function guardArchive(files: Installation, guard: Guard): Promise<boolean> {
   const { command, stored, wanted } = await readArchive(files, guard);
-  if (guard !== true) await resetUnlogged(files, false);
-  await files.write(NO_ARCHIVE, guard && command !== "" ? "" : null);
+  if (guard !== "primary") await resetUnlogged(files, false);
+  await files.write(NO_ARCHIVE, guard !== "none" && command !== "" ? "" : null);
   if (wanted !== stored) await storeSettings(files, { restore_command: wanted }, (value) => `'${value}'`);
   return wanted !== stored;
 }
 
-export async function isGuarded(files: Installation, guard: true | "standby"): Promise<boolean> {
+export async function isGuarded(files: Installation, guard: "primary" | "standby"): Promise<boolean> {
   const { command, stored, wanted } = await readArchive(files, guard);
   return stored === wanted && (command === "" || (await files.text(NO_ARCHIVE)) !== null);
 }
 
 /** The user's own, with the escapes of a configuration file. Empty if there is none. */
 export async function restoreCommand(files: Installation): Promise<string> {
-  return (await readArchive(files, false)).command;
+  return (await readArchive(files, "none")).command;
 }
 
 /** The user's restore_command, and what postgresql.auto.conf has and should have. */
 async function readArchive(
   files: Installation,
-  guard: boolean | "standby",
+  guard: Guard,
 ): Promise<{ command: string; stored: string | null; wanted: string | null }> {
   const { main, auto } = await readConfiguration(files);
   const stored = auto.get("restore_command")?.value ?? null;
@@ -95,7 +98,7 @@ async function readArchive(
   const own = origin === "main" ? null : inner;
   const command = own ?? main.get("restore_command")?.value ?? "";
   const guarded = `: pointsman_${own === null ? "main" : "auto"}; ${guard === "standby" ? STANDBY_GUARD : GUARD}; ${command}`;
-  return { command, stored, wanted: guard && command !== "" ? guarded : own };
+  return { command, stored, wanted: guard !== "none" && command !== "" ? guarded : own };
 }
 
 /** For comparing values, because ALTER SYSTEM rewrites their escapes. */

@@ -185,7 +185,7 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
   if ((await server.role(signal)) === null ? hadTarget : await sql.holds(HAS_TARGET, signal))
     await server.halt(0, signal);
   // Patroni writes the recovery settings itself.
-  await guardArchive(server, server.ownsStandbyNames && "standby");
+  await guardArchive(server, server.isUnderPatroni ? "none" : "standby");
   // Commits are held from now on, so that a promotion need not wait for that.
   const settings = { ...server.upstream(from), synchronous_standby_names: HOLD };
   await server.write(SIGNAL, "");

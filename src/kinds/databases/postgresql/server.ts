@@ -49,8 +49,8 @@ export class Server extends Installation {
   readonly streamName: string = "application_name";
   /** SQL, in pg_stat_wal_receiver: it is connected as its current settings say, and through its site's slot. */
   readonly isUpstream: string;
-  /** Whether synchronous_standby_names is the agent's to set, apart from holding commits. */
-  readonly ownsStandbyNames: boolean = true;
+  /** Patroni runs the server, and owns its recovery settings, its members' slots and synchronous_standby_names. */
+  readonly isUnderPatroni: boolean = false;
   /** How an operator changes a setting. */
   readonly howToSet = (name: string, value: unknown): string =>
     `add \`${name} = ${value}\` to postgresql.conf`;
@@ -107,7 +107,7 @@ export class Server extends Installation {
 
   /** The agent's file overrides what was adopted. Patroni writes primary_conninfo itself, so nothing is adopted. */
   async loadSecurity(): Promise<Settings> {
-    const adopted = this.ownsStandbyNames ? await readAdopted(this, this.place.stateDir) : {};
+    const adopted = this.isUnderPatroni ? {} : await readAdopted(this, this.place.stateDir);
     const options = Object.entries({ ...adopted, ...this.config.security });
     this.security = Object.fromEntries(options.filter(([, value]) => value !== ""));
     return this.security;
@@ -115,7 +115,7 @@ export class Server extends Installation {
 
   /** Whatever replaces the user's primary_conninfo begins with one of these two files. */
   override async write(name: string, text: string | null): Promise<void> {
-    const mayReplace = this.ownsStandbyNames && [SETTINGS_FILE, "PG_VERSION"].includes(name);
+    const mayReplace = !this.isUnderPatroni && [SETTINGS_FILE, "PG_VERSION"].includes(name);
     if (mayReplace && text !== (await this.text(name))) await saveAdopted(this, this.place.stateDir);
     return super.write(name, text);
   }
@@ -274,7 +274,7 @@ export class Server extends Installation {
     if (await this.isRestoring()) return;
     await this.write(RECOVERY_SIGNAL, null);
     await removeTargets(this);
-    if ((await this.isSealed()) && (await guardArchive(this, true)) && isRunning) {
+    if ((await this.isSealed()) && (await guardArchive(this, "primary")) && isRunning) {
       const { at } = await this.sql.row<{ at: string }>("pg_conf_load_time() AS at, pg_reload_conf()");
       await poll(() => this.sql.holds(`pg_conf_load_time() <> '${at}'`), abortAfter(1000));
     }

@@ -34,8 +34,8 @@ export async function checkSlots(
   const large = all.filter(({ heldBytes }) => heldBytes > Math.max(free, kept));
   report(large, `holds more log than its disk has room left: let its consumer catch up, or ${drop}`);
 
-  const slots = all.filter((slot) => server.ownsStandbyNames || !mayBeOfMember(slot));
-  const canSync = server.ownsStandbyNames && "sync_replication_slots" in settings;
+  const slots = all.filter((slot) => !(server.isUnderPatroni && mayBeOfMember(slot)));
+  const canSync = !server.isUnderPatroni && "sync_replication_slots" in settings;
   const source = canSync ? server.followed(settings["primary_conninfo"] ?? "") : undefined;
   const own = slots.filter((slot) => canSync && slot.hasFailover);
   // Another check reports a source that does not answer.

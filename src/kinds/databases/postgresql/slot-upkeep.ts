@@ -74,7 +74,7 @@ export class SlotUpkeep {
     const slots = await readSlots(sql, signal);
     const tasks = await this.#giveUpLog(slots, sql, signal);
     // Patroni has its own rules for logical slots. A read-only server that follows nobody may resume as the primary.
-    if (!this.#server.ownsStandbyNames || (role !== "primary" && following === undefined)) return tasks;
+    if (this.#server.isUnderPatroni || (role !== "primary" && following === undefined)) return tasks;
     const isNeeded = role === "primary" && slots.some((slot) => slot.hasFailover);
     tasks.push(...(await this.#holdConsumers(isNeeded ? this.#server.others : [], sql, signal)));
     if (following !== undefined) tasks.push(...(await this.#dropMoved(slots, following, sql, signal)));

@@ -106,7 +106,7 @@ export class Streams {
   async #roleOf(stream: Stream, site: SiteId, waitMs: number): Promise<"follower" | "impostor" | null> {
     const hasSlot = stream.slot === slotOf(site);
     // Patroni's members stream under their own names. PostgreSQL ignores the case of a name.
-    const hasName = this.#server.ownsStandbyNames ? stream.name.toLowerCase() === slotOf(site) : hasSlot;
+    const hasName = this.#server.isUnderPatroni ? hasSlot : stream.name.toLowerCase() === slotOf(site);
     if (!hasSlot || !hasName) return hasSlot || hasName ? "impostor" : null;
     const inquiry = this.#inquiryAbout(site, stream);
     const wasAnswered = inquiry.answer !== null;

@@ -51,7 +51,7 @@ export class Writes {
     this.#session = session;
   }
 
-  async whyNone(hasDiskFailed: boolean): Promise<string | null> {
+  async writeFailure(hasDiskFailed: boolean): Promise<string | null> {
     for (const tablespace of hasDiskFailed ? await this.#session.rows<Tablespace>(TABLESPACES) : []) {
       const error = await this.#session.run(spill(tablespace));
       // The name of the temporary file would change the text each time.
