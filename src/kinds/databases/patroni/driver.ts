@@ -125,7 +125,7 @@ export class Patroni extends Driver implements Database {
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
-    return this.#reader.writes.whyNone(hasDiskFailed);
+    return this.#reader.writes.writeFailure(hasDiskFailed);
   }
 
   pathsForCopy(): Promise<readonly string[]> {

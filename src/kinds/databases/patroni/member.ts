@@ -18,7 +18,7 @@ import type { PatroniConfig, PatroniFile } from "./file.js";
 const LOCATE_MS = 2000;
 
 export class Member extends Server {
-  override readonly ownsStandbyNames = false;
+  override readonly isUnderPatroni = true;
   override readonly howToSet = (name: string, value: unknown): string =>
     name === "listen_addresses"
       ? "set Patroni's `postgresql.listen` to `*:PORT`"
