@@ -11,9 +11,11 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import { Installation } from "../../../src/kinds/databases/postgresql/installation.js";
+import { Log } from "../../../src/kinds/databases/postgresql/wal.js";
 import { until } from "../../support/until.js";
 import { asPostgres, exec, rejoinJob, type Site } from "./postgresql.fixture.js";
-import { alone, faultsOf, paired, RELOAD, recycleLog, wrap } from "./postgresql-plays.fixture.js";
+import { alone, faultsOf, paired, RELOAD, recycleLog, waitsWith, wrap } from "./postgresql-plays.fixture.js";
 
 const COUNT = "SELECT count(*) FROM t";
 
@@ -174,4 +176,29 @@ paired("what could not be checked or read does not pass", async ({ a, b, c }) =>
   rmSync(`${state}/diverged.json`);
   mkdirSync(`${state}/diverged.json`);
   assert.equal((await a.database.read()).diverged?.transactions, null);
+});
+
+paired("a replayed segment without a record does not pass for intact", async ({ a, b }) => {
+  const isOverwritten = async (position: string): Promise<boolean | "unknown"> => {
+    const log = await Log.open(new Installation(b.config), AbortSignal.timeout(60_000));
+    return log.isOverwritten(Number(position));
+  };
+  // No record begins in the last segment of this one.
+  const long = await a.sql("SELECT pg_logical_emit_message(false, '', repeat('x', 2500000)) - '0/0'");
+  await a.sql("SELECT pg_switch_wal()");
+  await a.insert(1);
+  await b.equals(a);
+  assert.equal(await isOverwritten(long), false);
+
+  await b.sql("ALTER SYSTEM SET primary_conninfo = ''", RELOAD);
+  await until("its receiver ends", async () => (await b.sql("SELECT pid FROM pg_stat_wal_receiver")) === "");
+  const replayed = await b.sql("SELECT pg_last_wal_replay_lsn() - '0/0'");
+  const segment = await a.sql(`SELECT pg_walfile_name('0/0'::pg_lsn + ${replayed})`);
+  assert.equal(await isOverwritten(replayed), false);
+  writeFileSync(`${b.data}/pg_wal/${segment}`, Buffer.alloc(2 ** 20));
+  assert.equal(await isOverwritten(replayed), true);
+  rmSync(`${b.data}/pg_wal/${segment}`);
+  assert.equal(await isOverwritten(replayed), "unknown");
+  await waitsWith(null, b, a);
+  assert.equal(await b.sql(COUNT), "1");
 });

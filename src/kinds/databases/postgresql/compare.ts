@@ -109,7 +109,9 @@ async function gather(server: Server, source: Source, signal: AbortSignal): Prom
     return { facts: { log: "unknown" }, ownLog: wholeLog };
 
   const fork = await findFork();
-  const isOverwritten = (replayed > fork && end <= fork) || (await log.isOverwritten(replayed));
+  const isOverwritten =
+    received !== null && ((replayed > fork && end <= fork) || (await log.isOverwritten(replayed)));
+  if (isOverwritten === "unknown") return { facts: { log: "unknown" }, ownLog: wholeLog };
   if (isOverwritten) return { facts: { log: "overwritten" }, ownLog: wholeLog };
 
   const countSince = async (from: number): Promise<Count> =>

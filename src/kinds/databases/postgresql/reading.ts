@@ -166,7 +166,10 @@ export class Reader {
   async #isOverwritten({ idle, position, replayed }: Standby): Promise<boolean> {
     if (position === replayed) this.#scan = null;
     else if (idle && this.#scan?.position !== position) {
-      const scan = Log.open(this.#server, abortAfter(60_000)).then((log) => log.isOverwritten(replayed));
+      // Doubt holds up a rejoin, but must not keep the standby from taking over.
+      const scan = Log.open(this.#server, abortAfter(60_000)).then(
+        async (log) => (await log.isOverwritten(replayed)) === true,
+      );
       // A scan that fails is repeated.
       scan.catch(() => {
         this.#scan = null;

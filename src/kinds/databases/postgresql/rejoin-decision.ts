@@ -9,7 +9,7 @@ export type RejoinFacts =
   | { readonly log: "none" }
   /** It belongs to another database. */
   | { readonly log: "unrelated" }
-  /** Its end cannot be read. */
+  /** Its end or its last replayed record cannot be read, or an earlier attempt could not count it. */
   | { readonly log: "unknown" }
   /** The server has applied records that are no longer in it. */
   | { readonly log: "overwritten" }
@@ -24,7 +24,10 @@ export type RejoinFacts =
       /** Both call their newest timeline by the same number. */
       readonly isSameTimelineNumber: boolean;
     }
-  /** It ends within the source's history. `sourceHasRest`: the source has not recycled what comes next. */
+  /**
+   * It ends within the source's history. `sourceHasRest`: the source has not recycled what comes next. If the source
+   * has recycled the last segment, only the timelines show this, and replay checks the link to the next record.
+   */
   | { readonly log: "behind"; readonly sourceHasRest: boolean };
 
 export type RejoinDecision =
@@ -50,7 +53,7 @@ export function decideRejoin(facts: RejoinFacts): RejoinDecision {
     case "unrelated":
       return copy("unknown", "it is another database");
     case "unknown":
-      return copy("unknown", "its log cannot be read");
+      return copy("unknown", "its log cannot be read or counted");
     case "overwritten":
       return copy("unknown", "the end of its log was overwritten");
     case "rewritten":

@@ -204,11 +204,18 @@ export class Log {
   /**
    * Whether the last record that a standby has replayed is gone from its log. A standby that reconnects fetches its
    * current segment again, even from a restored server that has other records there.
+   * Unknown: the log has no record up to there.
    */
-  async isOverwritten(replayed: number): Promise<boolean> {
+  async isOverwritten(replayed: number): Promise<boolean | "unknown"> {
     const span = this.history.findLast(({ begin }) => begin < replayed);
-    const last = span && (await this.#scan({ ...span, end: replayed }, this.#start(replayed - 1)));
-    return last != null && this.#positionAfter(last) !== replayed;
+    if (span === undefined) return "unknown";
+    // The last whole record may begin in an earlier segment.
+    for (let from = this.#start(replayed - 1); ; from -= this.segmentBytes) {
+      if (!this.#segments.has(this.#name(span.timeline, from))) return "unknown";
+      const last = await this.#scan({ ...span, end: replayed }, from);
+      if (last !== null) return this.#positionAfter(last) !== replayed;
+      if (from <= span.begin) return "unknown";
+    }
   }
 
   /**
