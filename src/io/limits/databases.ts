@@ -19,5 +19,5 @@ export const POSTGRESQL_QUERY_MS_MAX = 10_000;
 /** Time for a query of PostgreSQL that waits for a checkpoint, or lists all its files. Unit: ms. */
 export const POSTGRESQL_SLOW_QUERY_MS_MAX = 3_600_000;
 
-/** Time in which a copy makes no progress. A copy that progresses has no limit. Unit: ms. */
+/** Time in which a copy or a rewind makes no progress. One that progresses has no limit. Unit: ms. */
 export const COPY_STALL_MS_MAX = 600_000;

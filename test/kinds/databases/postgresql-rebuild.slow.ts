@@ -11,11 +11,23 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { StepOutcome } from "../../../src/core/model/state.js";
+import { COPY_STALL_MS_MAX } from "../../../src/io/limits/databases.js";
 import { Installation } from "../../../src/kinds/databases/postgresql/installation.js";
 import { Log } from "../../../src/kinds/databases/postgresql/wal.js";
 import { until } from "../../support/until.js";
 import { asPostgres, exec, rejoinJob, type Site } from "./postgresql.fixture.js";
-import { alone, faultsOf, paired, RELOAD, recycleLog, waitsWith, wrap } from "./postgresql-plays.fixture.js";
+import {
+  alone,
+  faultsOf,
+  paired,
+  RELOAD,
+  RESUME,
+  recycleLog,
+  waitsWith,
+  wrap,
+} from "./postgresql-plays.fixture.js";
 
 const COUNT = "SELECT count(*) FROM t";
 
@@ -201,4 +213,54 @@ paired("a replayed segment without a record does not pass for intact", async ({ 
   assert.equal(await isOverwritten(replayed), "unknown");
   await waitsWith(null, b, a);
   assert.equal(await b.sql(COUNT), "1");
+});
+
+paired("a slow rewind goes on, and a stalled one is ended and replaced by a copy", async ({ a, b }, t) => {
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, "now", () => now() + skippedMs);
+  const [slow, stalls, waiting] = ["slow", "stalls", "waiting"].map((name) => `${b.data}-${name}`) as [
+    string,
+    string,
+    string,
+  ];
+  const script = `$real "$@"; touch ${waiting}; while [ -e ${slow} ]; do sleep 0.05; done; [ ! -e ${stalls} ] || sleep 120`;
+  await wrap(b, "pg_rewind", script);
+  const rejoinWhile = async (mark: string, signal?: AbortSignal): Promise<{ job: Promise<StepOutcome> }> => {
+    rmSync(waiting, { force: true });
+    writeFileSync(mark, "");
+    await b.lead();
+    await a.insert(1);
+    const job = b.attempt(rejoinJob(a), signal);
+    await until("the files are rewound", () => existsSync(waiting));
+    return { job };
+  };
+  // `until` would take the skipped time for its own timeout.
+  const skipWhileRewinding = async (): Promise<void> => {
+    while ((await new Installation(b.config).processes("pg_rewind")).length > 0) {
+      skippedMs += COPY_STALL_MS_MAX;
+      await sleep(700);
+    }
+  };
+
+  const advancing = await rejoinWhile(slow);
+  for (let round = 0; round < 4; round++) {
+    skippedMs += COPY_STALL_MS_MAX;
+    await sleep(700);
+  }
+  rmSync(slow);
+  assert.match((await advancing.job).message, /after a rewind$/);
+
+  const cancel = new AbortController();
+  const cancelled = await rejoinWhile(stalls, cancel.signal);
+  cancel.abort();
+  await skipWhileRewinding();
+  assert.equal((await cancelled.job).kind, "unknown");
+  assert.match((await b.attempt(RESUME)).message, /is half rebuilt/);
+  assert.match(await b.join(a), /after a copy$/);
+
+  const stalled = await rejoinWhile(stalls);
+  await skipWhileRewinding();
+  assert.match((await stalled.job).message, /after a copy \(pg_rewind made no progress for 10 minutes\)$/);
+  await b.equals(a);
 });

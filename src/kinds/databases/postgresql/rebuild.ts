@@ -10,7 +10,7 @@ import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
 import { hasRoom, requireRoom } from "../kept.js";
 import { poll } from "../poll.js";
-import { run } from "../programs.js";
+import { finder, run } from "../programs.js";
 import type { Source } from "./compare.js";
 import { HALF_REBUILT } from "./installation.js";
 import { eraseData, eraseOldData, outsideLogBytes, STAGE, setDataAside } from "./old-data.js";
@@ -22,10 +22,17 @@ import { type Server, SIGNAL } from "./server.js";
 import { HOLD, type Settings, storeSettings } from "./settings.js";
 import { createSlots } from "./slots.js";
 import { Stage } from "./stage.js";
+import { unlessStalled } from "./stall.js";
 import { ownTablespaces, TABLESPACE_LIST, type Tablespace } from "./tablespaces.js";
 
 /** Prints a checksum that changes with any file. */
 const FINGERPRINT = "find -L . -printf '%p %s %C@\\n' 2>&1 | sha256sum";
+/**
+ * Prints a number that grows whenever pg_rewind reads, writes or wakes up. Its own progress report would not do: that
+ * is silent while it reads the log, lists the files and syncs them.
+ */
+const REWIND_ACTIVITY = `${finder("pg_rewind")}; scan; for p in $found; do cat /proc/$p/io /proc/$p/status || :; done |
+  awk '/^[rw]char:|ctxt_switches:/ { n += $2 } END { printf "%.0f", n }'`;
 
 export class Rebuild {
   readonly #server: Server;
@@ -120,10 +127,13 @@ export class Rebuild {
     const [server, { conninfo, version }] = [this.#server, this.#source];
     const before = await server.shell("listing the files", FINGERPRINT);
     try {
-      await server.shell("pg_rewind", 'exec "$1" -D . --no-ensure-shutdown --source-server "$2"', [
-        program,
-        conninfo,
-      ]);
+      const script = 'exec "$1" -D . --no-ensure-shutdown --source-server "$2"';
+      // Cancelling the job does not end it, because an interrupted rewind costs a whole copy.
+      await unlessStalled(
+        "pg_rewind",
+        (stalled) => server.shell("pg_rewind", script, [program, conninfo], { signal: stalled }),
+        () => server.shell("watching pg_rewind", REWIND_ACTIVITY).then(Number),
+      );
       if ((await server.text("backup_label")) === null)
         throw new DatabaseError("pg_rewind saw no difference");
     } catch (error) {

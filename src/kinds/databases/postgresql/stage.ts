@@ -2,11 +2,8 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { exists } from "../../../io/files.js";
-import { COPY_STALL_MS_MAX } from "../../../io/limits/databases.js";
-import { pause } from "../../../io/net/pause.js";
 import { list } from "../directory.js";
 import type { Report } from "../driver.js";
-import { DatabaseError } from "../error.js";
 import { sizeText, usedBytes } from "../kept.js";
 import { killScript } from "../programs.js";
 import type { Source } from "./compare.js";
@@ -14,6 +11,7 @@ import { CopyCommand } from "./copy-command.js";
 import { SCRATCH, STAGE, tablespacePaths } from "./old-data.js";
 import type { CopyPlan } from "./proof.js";
 import type { Server } from "./server.js";
+import { unlessStalled } from "./stall.js";
 
 export class Stage {
   readonly #server: Server;
@@ -128,29 +126,12 @@ export class Stage {
     return done;
   }
 
-  /** Ends the work when what `measure` returns has stopped growing. */
-  async #watch<Mark extends number | string>(
+  /** The work also ends if the job is cancelled. */
+  #watch<Mark extends number | string>(
     what: string,
     work: (signal: AbortSignal) => Promise<unknown>,
     measure: () => Promise<Mark>,
   ): Promise<void> {
-    const end = new AbortController();
-    const working = work(AbortSignal.any([this.#signal, end.signal])).finally(() => end.abort());
-    const settled = working.catch(() => {});
-    let highest: Mark | null = null;
-    for (let grewAtMs = performance.now(); !end.signal.aborted; ) {
-      const startMs = performance.now();
-      const mark = await measure().catch(() => null);
-      if (mark !== null && (highest === null || mark > highest))
-        [highest, grewAtMs] = [mark, performance.now()];
-      if (startMs - grewAtMs > COPY_STALL_MS_MAX) {
-        end.abort();
-        await settled;
-        throw new DatabaseError(`${what} made no progress for ${COPY_STALL_MS_MAX / 60_000} minutes`);
-      }
-      // Measuring very many files must not slow the copy down.
-      await pause(Math.min(10_000, 300 + 10 * (performance.now() - startMs)), end.signal);
-    }
-    await working;
+    return unlessStalled(what, (stalled) => work(AbortSignal.any([this.#signal, stalled])), measure);
   }
 }
