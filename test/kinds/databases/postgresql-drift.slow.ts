@@ -83,6 +83,18 @@ paired("a standby names other access rules and settings, but no password", async
   );
 });
 
+paired("a profile that cannot be read does not pass for an equal one", async ({ a, b }) => {
+  await upkeep(a);
+  assert.equal(await cautionsOf(b), "");
+  await a.sql("REVOKE EXECUTE ON FUNCTION pg_stat_file(text, boolean) FROM pointsman");
+  assert.match(await cautionsOf(b), /could not be compared between the sites: .*permission denied/);
+  await a.sql("ALTER ROLE pointsman PASSWORD 'other'");
+  assert.match(await cautionsOf(b), /could not be compared between the sites: .*password/);
+  // The readings report a server that is down.
+  await a.pgCtl("stop");
+  assert.equal(await cautionsOf(b), "");
+});
+
 paired("settings and standby.signal are put back before a reload or a start needs them", async ({ a, b }) => {
   await a.must({ kind: "sync", sites: [b.id] });
   await a.sql("ALTER SYSTEM RESET ALL");

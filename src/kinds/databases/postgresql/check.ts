@@ -107,7 +107,7 @@ export async function check(
         );
     };
     const [cautions] = await Promise.all([
-      settings === null ? [] : differences(server, settings["in_hot_standby"] === "on"),
+      settings === null ? [] : differences(server, !isFirst && settings["in_hot_standby"] === "on", signal),
       ...(isFirst ? [] : server.others).map((site) => checkSite(site).catch(unchecked(`site ${site}`))),
     ]);
     for (const caution of cautions) add(caution, "caution");

@@ -6,6 +6,7 @@
  */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/database/data.js";
+import type { HostPort } from "../../../io/net/host-port.js";
 import { differingSettings, listed } from "../differences.js";
 import type { Server } from "./server.js";
 import type { Settings } from "./settings.js";
@@ -84,24 +85,47 @@ export class ProfileUpkeep {
   }
 }
 
-/** The cautions of this server. A primary has no profile until an agent manages it. */
-export async function differences(server: Server, isStandby: boolean): Promise<string[]> {
-  const read = `SELECT encode(pg_read_binary_file('${FILE}', 0, (pg_stat_file('${FILE}', true)).size, true), 'base64') WHERE NOT pg_is_in_recovery()`;
+/** The cautions of this server. `isStandby`: compare it with the other sites' primary. */
+export async function differences(
+  server: Server,
+  isStandby: boolean,
+  signal: AbortSignal,
+): Promise<string[]> {
   try {
     const ours: Profile = JSON.parse(await readProfile(server));
-    const found = (isStandby ? server.others : []).flatMap((site) =>
-      server.membersAt(site).map(async (address) => {
-        // The check reports logins and grants.
-        const text = await server.remote(address, (session) => session.run(read)).catch(() => "");
-        return text === "" ? [] : compare(ours, JSON.parse(Buffer.from(text, "base64").toString()), site);
-      }),
+    const asked = (isStandby ? server.others : []).flatMap((site) =>
+      server
+        .membersAt(site)
+        .map(async (address) => ({ site, theirs: await profileAt(server, address, signal) })),
     );
-    return (await Promise.all(found)).flat();
+    const answers = await Promise.all(asked);
+    const compared = answers.flatMap(({ site, theirs }) =>
+      theirs === null || theirs instanceof Error ? [] : [compare(ours, theirs, site)],
+    );
+    // Without a profile, any server that could not be read may be the primary.
+    if (compared.length === 0) for (const { theirs } of answers) if (theirs instanceof Error) throw theirs;
+    return compared.flat();
   } catch (error) {
     return [
       `pg_hba.conf and the settings could not be compared between the sites: ${(error as Error).message}`,
     ];
   }
+}
+
+/** Null: that server is down, is a standby, or has no profile yet because no agent manages it. */
+async function profileAt(
+  server: Server,
+  address: HostPort,
+  signal: AbortSignal,
+): Promise<Profile | Error | null> {
+  const read = `SELECT encode(pg_read_binary_file('${FILE}', 0, (pg_stat_file('${FILE}', true)).size, true), 'base64') WHERE NOT pg_is_in_recovery()`;
+  const ask = (): Promise<string> => server.remote(address, (session) => session.run(read));
+  // The second try is for a server that was just starting.
+  const text = await ask().catch(async () =>
+    (await server.isListening(address, signal)) ? ask().catch((error: Error) => error) : "",
+  );
+  if (text instanceof Error) return text;
+  return text === "" ? null : JSON.parse(Buffer.from(text, "base64").toString());
 }
 
 function compare(ours: Profile, theirs: Profile, site: SiteId): string[] {
