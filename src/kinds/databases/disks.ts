@@ -77,8 +77,13 @@ export async function tryDisks(directories: readonly string[]): Promise<DiskFind
   const findings: DiskFinding[] = [];
   const tried = new Set<number>();
   for (const directory of directories) {
-    const found = await stat(directory).catch(() => null);
-    // Root has no quota, and `examineDisks` reports a directory that cannot be reached.
+    const found = await stat(directory).catch(({ code, message }: NodeJS.ErrnoException) => {
+      // A directory is missing during a rebuild.
+      if (code !== "ENOENT")
+        findings.push(finding("unknown", directory, `cannot be examined (${code ?? message})`));
+      return null;
+    });
+    // Root has no quota.
     if (found === null || found.uid === 0 || tried.has(found.dev)) continue;
     tried.add(found.dev);
     const code = await tryWrite(directory, found.uid).catch((error: Error) => error.message);

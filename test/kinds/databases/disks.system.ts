@@ -1,7 +1,9 @@
 /** Real file systems, each in a mount namespace of its own. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { symlinkSync } from "node:fs";
 import { test } from "node:test";
+import { tryDisks } from "../../../src/kinds/databases/disks.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 
@@ -57,5 +59,14 @@ test("the trial writes as the owner, and a backup that reads the directory meanw
     "x",
     "the disk of data cannot be examined (EACCES)",
     "the disk of data is full",
+  ]);
+});
+
+test("the trial reports a directory that it cannot reach, but not one that is missing", async (t) => {
+  const top = temporaryDirectory("disks");
+  t.after(() => removeDirectory(top));
+  symlinkSync("loop", `${top}/loop`);
+  assert.deepEqual(await tryDisks([`${top}/missing`, `${top}/loop`]), [
+    { state: "unknown", why: `the disk of ${top}/loop cannot be examined (ELOOP)` },
   ]);
 });

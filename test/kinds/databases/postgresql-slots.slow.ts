@@ -197,3 +197,15 @@ test("an old primary keeps a slot that has not moved, or that a rollback may nee
   await upkeep(a);
   assert.equal(await a.sql(LOGICAL), "missed");
 });
+
+test("a source whose slots cannot be read does not pass for one without any", NEWEST, async (t) => {
+  const { a, b } = await startSites(t, BINS[18]);
+  await a.lead();
+  await b.join(a);
+  await a.sql("REVOKE SELECT ON pg_replication_slots FROM PUBLIC");
+  const faults = (await b.database.check(true)).map(({ code, message }) => `${code}: ${message}`);
+  assert.match(
+    faults.join("\n"),
+    /^database_caution: the slots of site a could not be read.*permission denied.*$/,
+  );
+});

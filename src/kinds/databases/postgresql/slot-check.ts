@@ -1,5 +1,6 @@
 /** Finds the slots that a move would leave behind, and those that may fill the disk. Any of them may be intended. */
 import { lookup } from "node:dns/promises";
+import type { SiteId } from "../../../core/base/ids.js";
 import { logRoom } from "./log-room.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
@@ -38,8 +39,7 @@ export async function checkSlots(
   const canSync = !server.isUnderPatroni && "sync_replication_slots" in settings;
   const source = canSync ? server.followed(settings["primary_conninfo"] ?? "") : undefined;
   const own = slots.filter((slot) => canSync && slot.hasFailover);
-  // Another check reports a source that does not answer.
-  const moving = source === undefined ? own : await failoverSlotsAt(server, source).catch(() => own);
+  const moving = (source === undefined ? null : await slotsOfSource(server, source, add)) ?? own;
   const isStandby = settings["in_hot_standby"] === "on";
   const replaced = isStandby ? [] : await slotsOfOtherSites(server, slots);
   const staying = slots.filter(({ name }) => ![...moving, ...replaced].some((slot) => slot.name === name));
@@ -85,13 +85,30 @@ export async function checkSlots(
     );
 }
 
+/** The source's failover slots. Null: they are unknown, which this or the check of the login reports. */
+function slotsOfSource(
+  server: Server,
+  source: SiteId,
+  add: (message: string, level: "caution") => void,
+): Promise<Slot[] | null> {
+  return failoverSlotsAt(server, source).catch(async (error: Error) => {
+    const login = server.remote(server.address(source), (session) => session.holds("true"));
+    if (await login.catch(() => false))
+      add(
+        `the slots of site ${source} could not be read, so a move may lose them: ${error.message}`,
+        "caution",
+      );
+    return null;
+  });
+}
+
 /** The slots of standbys from before Pointsman, which get slots of the agents when the group is enabled. */
 async function slotsOfOtherSites(server: Server, slots: readonly Slot[]): Promise<Slot[]> {
   const physical = slots.filter((slot) => !slot.isLogical);
   if (physical.length === 0) return [];
   const found = server.others.map(async (site) => {
     const address = server.address(site);
-    // Another check reports a server that does not answer. Before its own setup, only its address tells.
+    // Before a site's own setup, only its address identifies its slot. If both fail, the slot gets a caution.
     const [name, listed] = await Promise.all([
       server.remote(address, (session) => session.run(STANDBY_SLOT)).catch(() => null),
       lookup(address.host, { all: true }).catch(() => []),
