@@ -40,13 +40,13 @@ export interface DatabasePlace {
 /** What `pointsman leave` tells the operator beforehand. An obstacle includes its remedy. */
 export type LeaveNotes = Partial<Record<"steps" | "warnings" | "obstacles", readonly string[]>>;
 
-/** Opening one changes nothing, and neither do `read` and `check`. Only `whyNoWrites` and leaving can reject. */
+/** Opening a database changes nothing, and neither do `read` and `check`. Only `whyNoWrites` and leaving can reject. */
 export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
   read(): Promise<DataFacts>;
   /**
-   * Why a primary takes no writes; null: it does, or only load or a lock is in their way. It adds nothing to the log,
-   * where a rejoin would count it as lost data. It hangs if the server does, and rejects if it cannot tell.
+   * Why a primary takes no writes; null: it does, or only load or a lock delays them. The call adds nothing to the
+   * log, which a rejoin would count as lost data. It hangs if the server does, and rejects if it cannot tell.
    */
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null>;
   /** Where its data and its log are. */
@@ -66,11 +66,11 @@ export interface Database {
   readonly beforeStart?: readonly string[];
   /** The paths outside `stateDir` that jobs write to, for the sandbox of the agent's unit. */
   readonly writablePaths: readonly string[];
-  /** Further such paths, which a copy would need, as far as the other sites answer. Never rejects. */
+  /** More paths for the sandbox, which a copy from the sites that answer would need. Never rejects. */
   pathsForCopy?(): Promise<readonly string[]>;
   /** What `leave` would do. Changes nothing. */
   describeLeave(isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes>;
-  /** After the `release` job, outside the agent's sandbox: what else it needs to keep its role without an agent. */
+  /** Lets the server keep its role without an agent. Runs after the `release` job, outside the agent's sandbox. */
   leave(isPrimary: boolean, signal: AbortSignal): Promise<void>;
   /** Closes its connections, and leaves the server as it is. */
   close(): Promise<void>;

@@ -1,4 +1,4 @@
-/** Words the differences between two servers in what replication does not carry. */
+/** Describes the differences between two servers in what replication does not carry. */
 import type { SiteId } from "../../core/base/ids.js";
 import { oneLine } from "../../io/log/printable.js";
 
@@ -6,7 +6,7 @@ const VALUE_MAX = 60;
 /** Leaves room for the remedy in a fault's text. Unit: characters. */
 const LIST_MAX = 220;
 
-/** As many as fit into a message. */
+/** Joins as many of the items as fit into a message. */
 export function listed(items: readonly string[]): string {
   const shown = items.filter((_, at) => at === 0 || items.slice(0, at + 1).join("; ").length <= LIST_MAX);
   const rest = items.length - shown.length;

@@ -13,7 +13,7 @@ interface Owner {
   readonly uid: number;
   readonly gid: number;
   readonly home: string;
-  /** Put before a command, it runs that command as the owner. */
+  /** The words that run the command after them as the owner. */
   readonly prefix: readonly string[];
 }
 
@@ -106,7 +106,7 @@ export class DataDirectory {
     return (await this.bytes(name))?.toString() ?? null;
   }
 
-  /** The pids of the programs with these names (`a|b`) that work in it. Unlike a pid file, this is never stale. */
+  /** The pids of the programs with these names (`a|b`) that work in the directory. A pid file may be stale. */
   async processes(names: string, orElse?: string): Promise<number[]> {
     const found = await this.shell("listing processes", `${finder(names, orElse)}; scan || :; echo $found`);
     return (found.match(/\d+/g) ?? []).map(Number);

@@ -6,13 +6,13 @@ import { run } from "./programs.js";
 
 /** File systems refuse writes a little before their last block is taken. */
 const FULL_BYTES = 2 ** 20;
-/** A disk is short of room if it has less than both. */
+/** A disk is short of room if its free space is below both the share and the bytes. */
 const NEARLY_FULL = { share: 0.05, bytes: 2 ** 30 };
 const WARNING = { share: 0.1, bytes: 20 * 2 ** 30 };
 /**
  * Writes as the given user, and prints the code of any error. A file that had a name, however briefly, would change the
- * directory, and so fail a `tar` that is reading it. No shell can make a file without one (O_TMPFILE), and neither can
- * every file system; PostgreSQL's backups skip the name that is then used.
+ * directory, and so fail a `tar` that is reading it. A shell cannot make a nameless file (O_TMPFILE). Where the
+ * file system lacks that, the trial uses a name that PostgreSQL's backups skip.
  */
 const TRIAL = `
 const [fs, { errno }] = [require("node:fs"), require("node:os").constants];
@@ -113,7 +113,7 @@ export async function diskWarnings(
   );
 }
 
-/** The worst of what is known. */
+/** The first failed disk, or else the first that is short of room. */
 export function worstOf(findings: readonly DiskFinding[]): DiskFinding | undefined {
   return findings.find(({ state }) => state === "failed") ?? findings.find(({ state }) => state === "short");
 }

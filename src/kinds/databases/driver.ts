@@ -22,13 +22,13 @@ export function silent(role: DataFacts["role"], problem: string): DataFacts {
 export abstract class Driver implements Pick<Database, "read" | "run"> {
   protected readonly kept: Kept;
   readonly #product: string;
-  /** Readings do not pile up behind a slow one. */
+  /** The reading in progress, which callers share so that readings do not pile up. */
   #reading: Promise<DataFacts> | null = null;
   #isJobRunning = false;
   #progress: string | null = null;
-  /** That of the last answer. */
+  /** The `member` of the last reading that was answered. */
   #member: DataFacts["member"];
-  /** The last one that could be read: a slow or failing disk must not withdraw it. */
+  /** The last record of `kept` that could be read: a slow or failing disk must not withdraw it. */
   #diverged: Diverged | null = null;
 
   constructor(product: string, place: DatabasePlace) {
@@ -45,7 +45,7 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   /** The `inspect` job. */
   protected abstract inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory>;
 
-  /** The jobs of these names, for a kind whose readings ask for them. Each resolves with a line for people. */
+  /** The `unblock` and `upkeep` jobs, for a kind whose readings ask for them. Each resolves with a line for people. */
   protected unblock?(signal: AbortSignal): Promise<string>;
   protected upkeep?(signal: AbortSignal): Promise<string>;
 

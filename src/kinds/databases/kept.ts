@@ -30,7 +30,7 @@ async function freeBytes(directory: string): Promise<number> {
   return bavail * bsize;
 }
 
-/** Rejects if that is unknown. */
+/** Rejects if the free or the needed space is unknown. */
 export async function hasRoom(directory: string, bytes: number): Promise<boolean> {
   if (Number.isNaN(bytes)) throw new DatabaseError(`the space that is needed in ${directory} is unknown`);
   return (await freeBytes(directory)) >= bytes + SPARE_BYTES;
@@ -66,7 +66,7 @@ export class Kept {
     }
   }
 
-  /** Every place that holds such writes. That includes the data directory, `data`, while a rejoin waits for consent. */
+  /** Every place that holds writes that were set aside, including `data` while a rejoin waits for consent. */
   async list(data: string | undefined): Promise<string[]> {
     const beside = data === undefined ? [] : findPaths(dirname(data), `${basename(data)}.kept-*`);
     const last = await this.last();

@@ -38,7 +38,7 @@ export function finder(names: string, orElse?: string): string {
   return `scan() { found=; for p in /proc/[0-9]*; do if ${before} && read -r name < $p/comm; then case $name in ${names}) ${after} && found="$found \${p#/proc/}";; esac; fi; done 2>/dev/null; [ -n "$found" ]; }`;
 }
 
-/** Ends those processes. SIGKILL follows `signal` for any that are frozen. */
+/** A script that ends the processes that `finder` finds. SIGKILL follows `signal` for any that are frozen. */
 export function killScript(names: string, signal: "QUIT" | "KILL", orElse?: string): string {
   return `${finder(names, orElse)}; n=0; signal=${signal}; while scan; do kill -$signal $found 2>/dev/null || :; n=$((n+1)); [ $n -lt 5 ] || signal=KILL; [ $n -lt 300 ] || { echo "processes$found do not end"; exit 1; }; sleep 0.01; done`;
 }

@@ -13,7 +13,7 @@ export interface Product {
   readonly owner: string;
   /** The names that its process may have, as in `a|b`. */
   readonly processes: string;
-  /** As for `finder`. */
+  /** A further condition that makes a process count; see `finder`. */
   readonly orElse?: string;
 }
 

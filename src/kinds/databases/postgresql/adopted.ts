@@ -19,7 +19,7 @@ function readSaved(stateDir: string): Promise<string | null> {
   return readFile(join(stateDir, FILE), "utf8").catch(nullIfMissing);
 }
 
-/** Changes nothing. */
+/** The options in the user's line, or else the saved ones. Changes nothing. */
 export async function readAdopted(files: Installation, stateDir: string): Promise<Settings> {
   // In this order, because a job may be saving the options and replacing the line.
   const { main, auto } = await readConfiguration(files);

@@ -35,7 +35,7 @@ interface Proof {
 /** What `checkCopy` has found about each site, where that took too long to repeat in every check. */
 const slowProofs = new WeakMap<Server, Map<SiteId, Proof>>();
 
-/** `caution`: it may be intended, so monitoring ignores it. */
+/** `caution`: the finding may be intended, so monitoring ignores it. */
 export type Add = (message: string, blocks?: boolean | "caution") => void;
 
 /** `sql`: a connection that no job can hold up. */
@@ -226,7 +226,7 @@ async function checkLogin(
     });
     await server.proveReplicationLogin(site, signal);
   };
-  // It may just have been starting.
+  // The other server may just have been starting.
   const error = await logIn().catch(async () =>
     (await server.isListening(address, signal)) ? logIn().catch((again: Error) => again) : null,
   );

@@ -21,7 +21,7 @@ import { createSlots } from "./slots.js";
 import { linkedTablespaces, ownTablespaces, type Tablespace } from "./tablespaces.js";
 import { historyFile } from "./wal.js";
 
-/** Put before a command, it ends that command and its children when the agent dies. */
+/** A prefix that ends the command and its children when the agent dies. */
 const WHILE_AGENT_LIVES = `exec setpriv --pdeathsig TERM sh -c 'trap "kill -KILL 0" TERM; "$@" & wait $!' sh`;
 /** These override the copy's postgresql.auto.conf, which was written for another host and a real server. */
 const PRIVATE_SERVER = [
@@ -63,7 +63,7 @@ export class CopyCommand {
       `PGDATA=${data}`,
       `POINTSMAN_TABLESPACES=${map.join("\n")}`,
       `POINTSMAN_SOURCE=${this.#source.conninfo}`,
-      // Left to its own file, pgBackRest would write over the old data.
+      // Override pg1-path, or pgBackRest restores over the old data.
       `PGBACKREST_PG1_PATH=${data}`,
       ...(map.length > 0 ? [`PGBACKREST_TABLESPACE_MAP=${map.join(":")}`] : []),
       `PGBACKREST_TABLESPACE_MAP_ALL=${scratch}`,

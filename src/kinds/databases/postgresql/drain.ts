@@ -23,7 +23,7 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
       if (!(await poll(() => streams.isFollower(to, signal), signal, CATCH_UP_MS)))
         throw behind("is not streaming");
       await consumers.catchUp(signal);
-      // The checkpoint shortens the one of the shutdown, during which nobody can write.
+      // This checkpoint shortens the shutdown's own, during which nobody can write.
       await Promise.all([standby.run("SELECT", signal), sql.runSlow("CHECKPOINT", signal)]);
       const position = await sql.run("SELECT pg_current_wal_flush_lsn()", signal);
       const hasApplied = `pg_last_wal_replay_lsn() >= '${position}'`;

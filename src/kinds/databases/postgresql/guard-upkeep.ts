@@ -64,7 +64,7 @@ export class GuardUpkeep {
     );
   }
 
-  /** Those that the server still has, but its file does not. */
+  /** The agent's settings that the running server still has, but its file has lost. */
   async #lostSettings(sql: Session, signal?: AbortSignal): Promise<Settings> {
     const loaded = await sql.rows<Record<"name" | "setting", string>>(LOADED, signal);
     const { main, auto } = await readConfiguration(this.#server);

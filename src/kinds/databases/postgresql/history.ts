@@ -31,7 +31,7 @@ const REPLAY_MS = 1000;
 const MEASURE_MS = 300;
 const ABANDONED = "# This timeline was abandoned for a restore.\n";
 
-/** `end`: that of the last whole record. `written`: the same without what only restarts have added. */
+/** `end`: where the last whole record ends. `written`: the same, without what only restarts have added. */
 async function branchesOf(server: Server, log: Log, end: number, written: number): Promise<Branch[]> {
   const { system } = await server.control();
   const branches = log.history
@@ -58,9 +58,9 @@ function timelineOf(id: Branch["id"]): number {
   return Number(id.split(":")[1]);
 }
 
-/** For the readings of one run of a server. They may lag behind its log, but never overstate it or go back. */
+/** Measures the history during one run of a server. It may lag behind the log, but never overstates or goes back. */
 export class HistoryMeter {
-  /** That of a primary. */
+  /** The timeline that a primary writes; undefined for a standby. */
   readonly timeline: number | undefined;
   readonly #server: Server;
   #end = 0;
@@ -73,7 +73,7 @@ export class HistoryMeter {
     this.timeline = timeline;
   }
 
-  /** `end`: that of a whole record; null: unknown. */
+  /** `end`: where a whole record ends; null: unknown. */
   async read(end: number | null): Promise<{ readonly history?: DataHistory }> {
     if (end !== null && end > this.#end) this.#pending ??= this.#measure(end);
     await withDeadline(this.#pending, MEASURE_MS, null);
@@ -136,7 +136,7 @@ export async function inspect(
   return { branches, isRewritten: differences.includes(true) };
 }
 
-/** Null: a promotion would first replay the rest of the log. */
+/** Where a standby's replay has ended. Null: a promotion would first replay the rest of the log. */
 async function endOfReplay({ sql }: Server, signal: AbortSignal): Promise<number | null> {
   const hasTarget = await sql.holds(HAS_TARGET, signal);
   const hasEnded = `${IS_IDLE} OR (${hasTarget} AND pg_get_wal_replay_pause_state() = 'paused')`;
@@ -172,7 +172,7 @@ export async function reserveTimelines(server: Server, last: number, signal: Abo
       );
 }
 
-/** If that promotion was interrupted, the server would try to follow the last of them, and fail to start. */
+/** Removes the reservations of an interrupted promotion. The server would try to follow them, and fail to start. */
 export async function freeTimelines(server: Server, signal: AbortSignal): Promise<void> {
   const names: string[] = [];
   let next = (await Log.open(server, signal)).timeline + 1;

@@ -20,7 +20,7 @@ export interface PostgresqlConfig extends ServerConfig {
 interface Control {
   readonly system: string;
   readonly isInRecovery: boolean;
-  /** It ended as a primary, with a checkpoint. */
+  /** The server ended as a primary, with a checkpoint. */
   readonly isShutDown: boolean;
   readonly isInCrashRecovery: boolean;
   readonly checkpoint: number;

@@ -3,7 +3,7 @@ import { statfs } from "node:fs/promises";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 
-/** The smaller of the two must last through the checkpoint that removes old log. */
+/** The reserve is the smaller of the two. It must last through the checkpoint that removes old log. */
 const RESERVE = { share: 0.1, bytes: 4 * 2 ** 30 };
 
 /** Unit: bytes. */

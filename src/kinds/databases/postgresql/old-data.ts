@@ -10,13 +10,13 @@ import { run } from "../programs.js";
 import type { Installation } from "./installation.js";
 import { linkedTablespaces, ownTablespaces, TABLESPACE_LIST, versionEntries } from "./tablespaces.js";
 
-/** Backups skip this name. It is complete once it has PG_VERSION. */
+/** Where the old database waits. It is complete once it has PG_VERSION. Backups skip this name. */
 export const OLD = "pgsql_tmp.old";
 /** Where a copy arrives. */
 export const STAGE = "pgsql_tmp.copy";
 /** For the temporary files of the programs that make a copy. */
 export const SCRATCH = "pgsql_tmp.scratch";
-/** The entries that make up the database. All others, except for those of `NEITHER`, are this site's own files. */
+/** The entries that make up the database. All others, unless they match `NEITHER`, are this site's own files. */
 export const DATA: RegExp =
   /^(base|global|pg_(?!logs?$)[a-z_]+|backup_.*|tablespace_map.*|\w+\.signal|promote|postmaster\.pid)$/;
 export const NEITHER: RegExp = /^(PG_VERSION|lost\+found|pgsql_tmp.*)$/;
@@ -102,7 +102,7 @@ export async function eraseOldData(files: Installation): Promise<void> {
   await files.shell("removing the old data", script, await tablespacePaths(files, OLD));
 }
 
-/** For when the server follows. */
+/** Call this only once the server follows. */
 export async function removeOldData(files: Installation): Promise<void> {
   if (await exists(files.path(OLD))) await eraseOldData(files);
   await files.write(TABLESPACE_LIST, null);

@@ -27,7 +27,7 @@ export class OwnFiles {
     this.#beside = `${server.config.data}.own-files`;
   }
 
-  /** Changes nothing. A mount point's lost+found is the usual cause. */
+  /** Why pg_rewind would fail; null: no known reason. A mount point's lost+found is the usual cause. */
   async rewindObstacle(): Promise<string | null> {
     const server = this.#server;
     const isLocked = "-type d ! -writable -print -quit";
@@ -38,7 +38,7 @@ export class OwnFiles {
     return `pg_rewind cannot write to ${server.path(locked)}, so a former primary needs a full copy: \`chown\` that directory to the database's owner`;
   }
 
-  /** Leaves them in place, and resolves with those that need `moveAside`. */
+  /** Packs the files and leaves them in place. Resolves with the large entries, which need `moveAside` instead. */
   async save(signal: AbortSignal): Promise<string[]> {
     const server = this.#server;
     const { stateDir } = server.place;

@@ -15,8 +15,8 @@ const LOCAL_WRITE = `BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMM
 export const NAMES = "SHOW synchronous_standby_names";
 
 /**
- * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first of the
- * two may have overtaken the reload's signal.
+ * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first
+ * checkpoint may have overtaken the reload's signal.
  */
 export async function proveWait(server: Server, signal: AbortSignal): Promise<void> {
   await server.sql.runSlow("CHECKPOINT; CHECKPOINT", signal);
@@ -54,11 +54,11 @@ export class StandbySync {
       );
     const before = await sql.run(NAMES, signal);
     this.#isWaitProven = names !== "" && (before === HOLD || (before !== "" && this.#isWaitProven));
-    // No commit can be released during the checkpoints below, so the long one comes before they begin to wait.
+    // No commit can be released during the checkpoints below, so a long checkpoint comes before commits wait.
     if (names !== "" && before === "") await sql.runSlow("CHECKPOINT", signal);
     await server.apply({ synchronous_standby_names: names }, signal);
     if (names === "") {
-      // It returns once the checkpointer has released the commits.
+      // This write returns once the checkpointer has released the commits.
       await sql.runSlow(WRITE, signal);
       return "commits wait for no other site";
     }

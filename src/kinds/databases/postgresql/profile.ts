@@ -11,10 +11,10 @@ import { differingSettings, listed } from "../differences.js";
 import type { Server } from "./server.js";
 import type { Settings } from "./settings.js";
 
-/** Backups skip this name. */
+/** The primary's profile. Backups skip this name. */
 const FILE = "pgsql_tmp.profile";
 const LOOK_EVERY_MS = 15_000;
-/** Those that change results or refuse clients. Tuning may well differ with the hardware. */
+/** The settings that change results or refuse clients. Tuning may well differ with the hardware. */
 const NAMES =
   `shared_preload_libraries session_preload_libraries local_preload_libraries wal_level archive_mode ssl
   ssl_min_protocol_version ssl_max_protocol_version password_encryption krb_caseins_users search_path row_security
@@ -43,14 +43,14 @@ const query = (user: string): string => `SELECT json_build_object(
     FROM pg_hba_file_rules WHERE type IS NULL OR database <> '{replication}' AND user_name <> ARRAY['${user}']),
   'maps', ARRAY(SELECT concat_ws(' ', map_name, sys_name, pg_username) FROM pg_ident_file_mappings WHERE pg_username <> '${user}'))`;
 
-/** Agents of other releases read it too, so only add to it. */
+/** Agents of other releases read the profile too, so only add to it. */
 interface Profile {
   readonly settings: Settings;
   readonly rules: readonly string[];
   readonly maps: readonly string[];
 }
 
-/** On a connection of its own, because an error, such as for a missing locale, ends the connection. */
+/** Uses a connection of its own, because an error, such as for a missing locale, ends the connection. */
 function readProfile(server: Server): Promise<string> {
   const session = server.local();
   return session.run(query(server.config.user)).finally(() => session.end());

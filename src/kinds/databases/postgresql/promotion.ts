@@ -82,7 +82,10 @@ async function mayNeverAnswer(server: Server, signal: AbortSignal): Promise<bool
   return (await server.isStartingReadOnly()) && (await server.wasPrimary());
 }
 
-/** Starts it read-only, unless it writes a timeline above `last`. One that accepts no connection is promoted. */
+/**
+ * Starts the server read-only, unless it already writes a timeline above `last`. If it then accepts no connection, it
+ * is promoted by a signal.
+ */
 async function prepareFork(
   server: Server,
   last: number,

@@ -19,7 +19,7 @@ import {
 export interface CopyPlan {
   readonly bytes: number;
   readonly tablespaces: readonly SourceTablespace[];
-  /** What the copy needs on each file system. The first is that of the data directory. */
+  /** What the copy needs on each file system. The first holds the data directory. */
   readonly disks: readonly Disk[];
 }
 
@@ -42,7 +42,7 @@ SELECT json_object_agg(oid, bytes) FROM (
   SELECT coalesce(substring(path from '^./pg_tblspc/([0-9]+)'), '') AS oid, sum(size) AS bytes FROM entry
   WHERE CASE WHEN NOT isdir AND size > 0 THEN pg_read_binary_file(path, 0, 0, true) IS NOT NULL END GROUP BY 1) sizes`;
 
-/** There is room for the copy, at least once the old data is gone. */
+/** Rejects unless a copy can be made and has room, at least once the old data is gone. */
 export async function proveCopy(
   server: Server,
   from: SiteId,

@@ -26,9 +26,9 @@ function newest(pattern: string): string {
 }
 
 /**
- * SQL: it streams the newest timeline that it has heard of, and the log fits. A record that does not fit ends the
- * receiver at once, so a young receiver counts only when all is replayed. The subquery reads the source's position
- * after our own.
+ * SQL: the standby streams the newest timeline that it has heard of, and the log fits. A record that does not fit
+ * ends the receiver at once, so a young receiver counts only when all is replayed. The subquery reads the source's
+ * position after our own.
  */
 export const followsSql = (
   server: Server,

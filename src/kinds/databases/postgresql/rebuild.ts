@@ -59,7 +59,7 @@ export class Rebuild {
     this.#stage = new Stage(server, source, signal, report);
   }
 
-  /** Comes first, also before a rewind: if that fails halfway, only a copy can follow. */
+  /** Proves that a copy would work, also before a rewind: if that fails halfway, only a copy can follow. */
   async prepare(): Promise<CopyPlan> {
     const [server, signal] = [this.#server, this.#signal];
     const { data } = server.config;
@@ -74,7 +74,7 @@ export class Rebuild {
   /** Resolves with null, or with the reason why only a copy can help. */
   async rewind(): Promise<string | null> {
     const [server, signal, { session, timeline }] = [this.#server, this.#signal, this.#source];
-    // It would pass for one of this site's own files, and be put back as it was.
+    // Such a tablespace would pass for one of this site's own files, and be put back as it was.
     if (this.#isAnyInside(await ownTablespaces(server))) return "a tablespace is inside the data directory";
     this.#report("rewinding");
     await this.#awaitRelease();
@@ -110,7 +110,7 @@ export class Rebuild {
     return null;
   }
 
-  /** pg_rewind would do this itself, but its checkpoint would recycle the log that the rewind needs. */
+  /** Runs crash recovery. pg_rewind would too, but its checkpoint would recycle the log that the rewind needs. */
   async #recover(): Promise<void> {
     const server = this.#server;
     // Single-user mode refuses standby.signal, so after a power cut the server may start writable.
@@ -137,7 +137,7 @@ export class Rebuild {
       if ((await server.text("backup_label")) === null)
         throw new DatabaseError("pg_rewind saw no difference");
     } catch (error) {
-      // Most failures come before the first write, and leave a whole database.
+      // Most failures come before the first write, and leave the database intact.
       if ((await server.shell("listing the files", FINGERPRINT)) === before) {
         await this.#ownFiles.restore();
         await server.write("PG_VERSION", `${version}\n`);
@@ -209,7 +209,7 @@ export class Rebuild {
     await eraseOldData(server);
   }
 
-  /** A backup may be out of reach or of no use, as after the loss of a site. The group needs a standby all the same. */
+  /** Falls back to pg_basebackup: the user's backup may be out of reach or useless, as after the loss of a site. */
   async #fetch(plan: CopyPlan): Promise<string | null> {
     const [server, signal] = [this.#server, this.#signal];
     await this.#awaitRelease();
@@ -230,7 +230,7 @@ export class Rebuild {
     return failure;
   }
 
-  /** A new primary cannot release its commits during an immediate checkpoint. */
+  /** Waits until a new primary has released its commits, which it cannot do during the checkpoint that we cause. */
   async #awaitRelease(): Promise<void> {
     await poll(
       () =>

@@ -13,7 +13,7 @@ import { PROMOTING } from "./processes.js";
 import { SETTINGS_FILE, storeSettings } from "./settings.js";
 import { resetUnlogged, SAVE_UNLOGGED } from "./unlogged.js";
 
-/** Only the user creates it. While it exists, the recovery settings are deliberate. */
+/** Only the user creates this file. While it exists, the recovery settings are deliberate. */
 export const RECOVERY_SIGNAL = "recovery.signal";
 /** SQL: the running server was started with a target, which only a restart removes. */
 export const HAS_TARGET = `EXISTS (SELECT FROM pg_settings
@@ -25,7 +25,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   recovery_target_timeline: "latest",
 };
 
-/** Backups skip this name. */
+/** The guards act only while this file exists. Backups skip this name. */
 const NO_ARCHIVE = "pgsql_tmp.no-archive";
 /** A promotion must learn from the archive which timelines are taken. */
 const ASKS_TIMELINE = `grep -q ^${PROMOTING} standby.signal && [ %p = pg_wal/RECOVERYHISTORY ] && [ ! -e pg_wal/%f ]`;
@@ -56,7 +56,7 @@ function targets(lines: ReadonlyMap<string, Line>): Line[] {
   );
 }
 
-/** Resolves with whether there were any. Only what is set is overridden, so that a later restore can set a target. */
+/** Resolves with whether any target was set. Only those are overridden, so that a later restore can set its own. */
 export async function removeTargets(files: Installation): Promise<boolean> {
   const { main, auto } = await readConfiguration(files);
   const found = targets(new Map([...main, ...auto]));
@@ -82,7 +82,7 @@ export async function isGuarded(files: Installation, guard: "primary" | "standby
   return stored === wanted && (command === "" || (await files.text(NO_ARCHIVE)) !== null);
 }
 
-/** The user's own, with the escapes of a configuration file. Empty if there is none. */
+/** The user's own restore_command, with the escapes of a configuration file. Empty if there is none. */
 export async function restoreCommand(files: Installation): Promise<string> {
   return (await readArchive(files, "none")).command;
 }

@@ -86,7 +86,7 @@ async function mostWaiting(server: Server, source: Session, signal: AbortSignal)
   const names = auto.get("synchronous_standby_names")?.value ?? "";
   const level = (auto.get("synchronous_commit") ?? main.get("synchronous_commit"))?.value ?? "on";
   const waits = ["on", "true", "yes", "1", "remote_apply"].includes(level.toLowerCase());
-  // Somebody has let it commit alone since the switch.
+  // Somebody has let this server commit alone since the switch.
   if (!waits || !names.includes("pointsman_")) return DISCARD_MAX;
   // The rest allows for autovacuum and other workers.
   return Number(await source.run("SHOW max_connections", signal)) + DISCARD_MAX;
@@ -142,9 +142,9 @@ export async function readSource(
   return { ...facts, history, session, conninfo: server.conninfo(server.address(from)) };
 }
 
-/** Unless the server can simply follow, its log no longer changes afterwards. */
+/** Compares the logs. Unless the server can simply follow, it is detached and compared again, so its log is final. */
 async function evaluate(server: Server, source: Source, signal: AbortSignal): Promise<Verdict> {
-  // Not cleanly: a checkpoint would recycle the log that is to be counted.
+  // No clean shutdown: its checkpoint would recycle the log that is to be counted.
   await server.stop(0, signal);
   // Another site is the source, so a restore here can only end as its standby.
   await server.write(RECOVERY_SIGNAL, null);
@@ -165,7 +165,7 @@ async function evaluate(server: Server, source: Source, signal: AbortSignal): Pr
   return compare(server, source, signal);
 }
 
-/** The history of an abandoned promotion would lead it onto a timeline that the source does not have. */
+/** The history of an abandoned promotion would lead the server onto a timeline that the source does not have. */
 export async function staleHistory(server: Server, source: Source): Promise<string[]> {
   const newest = historyFile(source.timeline);
   const isOther = source.history !== (await server.text(newest));
@@ -191,7 +191,7 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
   await server.write(SIGNAL, "");
   if ((await server.role(signal)) === null) {
     await storeSettings(server, settings);
-    // It may need the source's log before it can answer.
+    // A starting server may need the source's log before it can answer.
     const pid = await server.postmaster();
     if (pid !== null) process.kill(pid, "SIGHUP");
     if ((await server.settle(signal, REPLAY_MS)) === null) await server.launch(signal, REPLAY_MS);

@@ -16,7 +16,7 @@ const BLOCKERS = `pg_stat_activity replay, pg_stat_activity reader
   AND CASE WHEN replay.wait_event_type = 'Lock' THEN reader.pid IN (${HOLDERS})
     ELSE replay.wait_event ~ '^(RecoveryConflict|Buffer(Pin|Cleanup))' AND reader.state <> 'idle' END`;
 
-/** SQL: the oldest of them, in words, or null. Its query is left out, because that may contain secrets. */
+/** SQL: the oldest blocking reader, in words, or null. Its query is left out, because that may contain secrets. */
 export const BLOCKER: string = `(SELECT format('the query of %s (process %s)', reader.usename, reader.pid)
   FROM ${BLOCKERS} ORDER BY reader.xact_start LIMIT 1)`;
 

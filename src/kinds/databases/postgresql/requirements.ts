@@ -48,7 +48,7 @@ export function unmetSettings(server: Server, settings: Settings, isSynchronous:
   const listens = (value: string): boolean => {
     const hosts = value.split(/\s*,\s*/);
     const isLocal = (host: string): boolean => /^(localhost|127\.|\[?::1\b|$)/.test(host);
-    // It cannot bind a virtual address that arrives after its start.
+    // The server cannot bind a virtual address that arrives after its start.
     return (
       hosts.some((host) => ["*", "0.0.0.0", "::"].includes(host)) ||
       (server.place.addresses.every((one) => hosts.includes(one.split("/")[0] ?? "")) &&

@@ -45,9 +45,9 @@ export class Server extends Installation {
   readonly others: readonly SiteId[];
   /** The connection of jobs. */
   readonly sql: Session = this.local();
-  /** SQL, in pg_stat_replication: what equals `slotOf` the site that streams. */
+  /** SQL, in pg_stat_replication: the expression whose value is `slotOf(site)` for that site's stream. */
   readonly streamName: string = "application_name";
-  /** SQL, in pg_stat_wal_receiver: it is connected as its current settings say, and through its site's slot. */
+  /** SQL, in pg_stat_wal_receiver: the receiver is connected as the settings say, and through this site's slot. */
   readonly isUpstream: string;
   /** Patroni runs the server, and owns its recovery settings, its members' slots and synchronous_standby_names. */
   readonly isUnderPatroni: boolean = false;
@@ -81,7 +81,7 @@ export class Server extends Installation {
       // The memory's key is the directory's inode, so a copied pid file does not count.
       if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
       this.#hasOldData = await exists(this.path(OLD));
-      // For `followed`. A failure shows at the next connection to another site.
+      // `followed` needs these options. A failure shows at the next connection to another site.
       await this.loadSecurity().catch(() => {});
       return {
         onlyReads,
@@ -113,7 +113,7 @@ export class Server extends Installation {
     return this.security;
   }
 
-  /** Whatever replaces the user's primary_conninfo begins with one of these two files. */
+  /** Saves the options of the user's primary_conninfo before a write that may lead to its replacement. */
   override async write(name: string, text: string | null): Promise<void> {
     const mayReplace = !this.isUnderPatroni && [SETTINGS_FILE, "PG_VERSION"].includes(name);
     if (mayReplace && text !== (await this.text(name))) await saveAdopted(this, this.place.stateDir);
@@ -149,7 +149,7 @@ export class Server extends Installation {
     return this.others.find((site) => this.upstream(site)["primary_conninfo"] === conninfo);
   }
 
-  /** For when the server follows. */
+  /** Call this only once the server follows. */
   async removeOldData(): Promise<void> {
     await removeOldData(this);
     this.#hasOldData = false;
@@ -185,7 +185,7 @@ export class Server extends Installation {
     );
   }
 
-  /** Null: it does not answer. */
+  /** Null: the server does not answer. */
   async role(signal: AbortSignal): Promise<"primary" | "standby" | null> {
     // An open connection may be left from before a restart.
     for (let tries = this.sql.isOpen ? 2 : 1; tries > 0; tries--) {
@@ -266,7 +266,7 @@ export class Server extends Installation {
     const wasPrimary = isPrimary ?? (await this.wasPrimary());
     if (wasPrimary) await storeSettings(this, DETACHED);
     await this.write(SIGNAL, wasPrimary ? this.#label : "");
-    // This must not fail a fence or a promotion. The check reports what is left, and `launch` insists on it.
+    // An error here must not fail a fence or a promotion. The check reports what is left, and `launch` tries again.
     await this.#disarm(isPrimary === true).catch(() => {});
   }
 
@@ -290,7 +290,7 @@ export class Server extends Installation {
       );
   }
 
-  /** Null: there is none, although its backends may live. */
+  /** The postmaster's pid. Null: there is no postmaster, although its backends may live. */
   async postmaster(): Promise<number | null> {
     const { pid } = await readPidFile(this);
     const isAlive = (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")) !== "";
@@ -328,7 +328,7 @@ export class Server extends Installation {
     await this.#disarm(false);
     await removeStaleLocks(this);
     let ended: string | null = null;
-    // The starter only looks every 100 ms, so it is not waited for.
+    // The start command looks at the server only every 100 ms, so polling is quicker than waiting for it.
     void run("its start", await this.#startCommand(), { signal })
       .then(
         () => "",
@@ -350,7 +350,7 @@ export class Server extends Installation {
     );
   }
 
-  /** A stop before then would fail the `systemctl restart` of an operator, or of a package upgrade. */
+  /** Waits for the unit's start. An earlier stop would fail an operator's or a package's `systemctl restart`. */
   async unitStarted(signal: AbortSignal): Promise<void> {
     const { unit } = this.config;
     if (unit === null) return;
@@ -445,7 +445,7 @@ export class Server extends Installation {
     );
   }
 
-  /** By its files. The order matters: a primary gets standby.signal only after it has left recovery. */
+  /** Judges by the server's files. The order matters: a primary gets standby.signal only after it has left recovery. */
   async staysReadOnly(): Promise<boolean> {
     return (
       !(await this.isPromoting()) && (await this.text(SIGNAL)) !== null && (await this.control()).isInRecovery

@@ -20,7 +20,7 @@ interface Login {
   readonly conninfo: string;
   /** Statements that begin each connection, and print nothing. */
   readonly first?: string;
-  /** It keeps the server's default_transaction_read_only, to see what clients get. */
+  /** The session keeps the server's default_transaction_read_only, to see what clients get. */
   readonly onlyReads?: boolean;
 }
 
@@ -74,7 +74,7 @@ export class Session {
     this.#child = null;
   }
 
-  /** Closes it for good, also if it is just connecting. */
+  /** Closes the connection for good, also if it is just connecting. */
   end(): void {
     this.#hasEnded = true;
     this.close();

@@ -32,7 +32,7 @@ export class SlotUpkeep {
     this.#readings = readings;
   }
 
-  /** Adds what the last look has found. A reading never waits for one, because it may ask another site. */
+  /** Adds what the last look has found. A reading never waits for a look, which may ask another site. */
   onRead(facts: DataFacts): DataFacts {
     const { role } = facts;
     if (role !== "primary" && role !== "standby") return facts;
@@ -81,7 +81,10 @@ export class SlotUpkeep {
     return tasks;
   }
 
-  /** A new copy costs less than a stopped primary. An empty slot remains, or Patroni would reserve log again. */
+  /**
+   * Empties the slots that would fill the disk: a new copy costs less than a stopped primary. Each slot remains, or
+   * Patroni would reserve log again.
+   */
   async #giveUpLog(slots: readonly Slot[], sql: Session, signal?: AbortSignal): Promise<Task[]> {
     const disk = await logDisk(this.#server);
     if (disk.free >= disk.reserve) return [];

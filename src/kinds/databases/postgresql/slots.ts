@@ -23,7 +23,7 @@ export interface Slot {
 }
 
 /**
- * Without temporary and invalidated ones, which neither keep log for long nor survive a promotion.
+ * Leaves out temporary and invalidated slots, which neither keep log for long nor survive a promotion.
  * A physical slot has no status until its consumer has confirmed something.
  */
 export function readSlots(session: Session, signal?: AbortSignal): Promise<Slot[]> {

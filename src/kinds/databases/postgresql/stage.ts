@@ -70,7 +70,7 @@ export class Stage {
         return (await this.#reportSize(plan, note)) + (await usedBytes(log, this.#signal));
       },
     );
-    // This shows no progress, and may take long.
+    // The sync shows no progress, and may take long.
     const paths = [STAGE, ...plan.tablespaces.map(({ path }) => path)];
     await server.shell("writing the copy to disk", 'sync -f "$@"', paths, { signal: this.#signal });
   }

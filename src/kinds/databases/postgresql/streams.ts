@@ -13,7 +13,7 @@ import type { HostPort } from "../../../io/net/host-port.js";
 import type { Server } from "./server.js";
 import { slotOf } from "./settings.js";
 
-/** SQL. After a restart, the first of the two falls back to the start of a segment. */
+/** SQL. After a restart, the received position falls back to the start of a segment. */
 export const RECEIVED = "(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0')";
 /**
  * SQL: a list of `Stream`. pg_basebackup borrows a slot, but replays nothing. A diverged standby streams for instants,
@@ -37,7 +37,7 @@ export interface Stream {
   readonly address: string;
   readonly replied: string | null;
   readonly awaited: boolean;
-  /** What it has confirmed. */
+  /** The position that the stream's receiver has confirmed. */
   readonly position: number;
   /** The end of the primary's log. */
   readonly written: number;
@@ -50,7 +50,7 @@ type HostReply = (typeof ANSWERS)[number];
 /** What is known about the stream that has a site's slot. */
 interface Inquiry {
   readonly first: Stream;
-  /** Null: none yet. */
+  /** Null: the site has not answered yet. */
   answer: HostReply | null;
   /** The position that the last answer was about. */
   position: number;
@@ -78,7 +78,7 @@ export class Streams {
     this.#server = server;
   }
 
-  /** As in a reading, on the connection of jobs. */
+  /** Evaluates the streams as a reading does, but on the connection of jobs. */
   async read(signal: AbortSignal, waitMs = WAIT_MS): Promise<Evaluated> {
     return this.evaluate(JSON.parse(await this.#server.sql.run(`SELECT ${STREAMS}`, signal)), waitMs);
   }
@@ -102,7 +102,7 @@ export class Streams {
     return { followers, ...(impostors.length > 0 && { impostors }) };
   }
 
-  /** Null: it has nothing to do with that site, or that is not known yet. */
+  /** Null: the stream has nothing to do with that site, or that is not known yet. */
   async #roleOf(stream: Stream, site: SiteId, waitMs: number): Promise<"follower" | "impostor" | null> {
     const hasSlot = stream.slot === slotOf(site);
     // Patroni's members stream under their own names. PostgreSQL ignores the case of a name.

@@ -22,7 +22,7 @@ export interface Tablespace {
 }
 
 export interface SourceTablespace extends Tablespace {
-  /** `path` is that on this host. */
+  /** The tablespace's directory at the source; `path` is its directory on this host. */
   readonly sourcePath: string;
   /** This host's database does not use that directory yet. */
   readonly isNew: boolean;
@@ -38,7 +38,7 @@ export async function linkedTablespaces(files: Installation): Promise<Tablespace
   return found;
 }
 
-/** Those that are linked, and then those of an unfinished copy. */
+/** The linked tablespaces, and then the tablespaces of an unfinished copy. */
 export async function ownTablespaces(files: Installation): Promise<Tablespace[]> {
   const listed: Tablespace[] = JSON.parse((await files.text(TABLESPACE_LIST)) ?? "[]");
   const all = [...(await linkedTablespaces(files)), ...listed];

@@ -12,7 +12,7 @@ import type { Installation } from "./installation.js";
 import { FIND_SERVER } from "./processes.js";
 import { CHECKPOINT_BYTES, Log } from "./wal.js";
 
-/** In the data directory, and for the links in each database's, as a link cannot leave its disk. Backups skip it. */
+/** A folder in the data directory, and in each database's, because a link cannot leave its disk. Backups skip it. */
 const SAVED = "pgsql_tmp.unlogged";
 const CONTROL = `${SAVED}/pg_control`;
 const SCRIPT = `${SAVED}.sh`;
@@ -40,7 +40,7 @@ const PUT_BACK = `while read -r d; do (cd "$d/${SAVED}"; xargs -r ln -ft .. <lis
 ${FIND_SERVER}; if scan; then echo "the server was started meanwhile"; exit 1; fi
 mv ${CONTROL} global/pg_control; sync global ${SAVED}`;
 
-/** For restore_command. It always succeeds. */
+/** The part of restore_command that saves the tables. It always succeeds. */
 export const SAVE_UNLOGGED: string = `{ [ ! -s ${SCRIPT} ] || flock . sh -e ${SCRIPT} || :; }`;
 
 /** Drops what was saved, and says whether the next start saves anything. */

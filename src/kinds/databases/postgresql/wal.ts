@@ -151,11 +151,11 @@ export class Log {
       formatLsn(from),
       "-e",
       formatLsn(limit),
-      // Otherwise it takes the segment size from any file, even from one that is still blank.
+      // Without these names, pg_waldump takes the segment size from any file, even from a blank one.
       this.#name(timeline, from),
       this.#name(timeline, limit - 1),
     ];
-    // It exits with 1 at the end of the log, and also if it cannot read a file.
+    // pg_waldump exits with 1 at the end of the log, and also if it cannot read a file.
     const text = await this.#files.shell(
       "pg_waldump",
       `exec 3>&1; { LC_ALL=C "$@" 2>&3 || [ $? = 1 ] || kill $$; } | awk '${SUMMARY}'`,
