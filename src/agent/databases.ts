@@ -18,13 +18,12 @@ import { passwordCautions } from "../kinds/databases/password.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
 import { WriteWatch } from "./database-writes.js";
+import { MANAGED, managedFile } from "./host/database-units.js";
 import { hasTimeLeft } from "./host/service-deadline.js";
 
 const READ_EVERY_MS = 200;
 /** A job that keeps ending in the same way is logged once in this time. Unit: ms. */
 const REPEAT_MS = 60_000;
-/** With a group's name, a file in the data directory: that database has had a deadline or a job. */
-const MARK = "managed-";
 /** The limit for the job of a standby's departure. Unit: ms. */
 const RELEASE_MS = 600_000;
 
@@ -65,7 +64,7 @@ export function forgetRemovedDatabases(config: AgentConfig): void {
     !groups.some(({ group, database }) => group === name && database);
   for (const group of guardedGroups(config).filter(isRemoved)) new DatabaseGuard(config, group).dismiss();
   for (const name of existsSync(dataDir) ? readdirSync(dataDir) : [])
-    if (name.startsWith(MARK) && isRemoved(name.slice(MARK.length)))
+    if (name.startsWith(MANAGED) && isRemoved(name.slice(MANAGED.length)))
       rmSync(join(dataDir, name), { force: true });
 }
 
@@ -94,7 +93,7 @@ export class HostedDatabase {
     this.#log = log;
     this.#guard = new DatabaseGuard(config, group);
     this.#writes = new WriteWatch(database);
-    this.#markFile = join(config.dataDir, MARK + group);
+    this.#markFile = managedFile(config.dataDir, group);
   }
 
   /** The deadline that a new process begins with. */

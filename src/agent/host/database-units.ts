@@ -24,9 +24,12 @@ export interface UnitNeeds {
   readonly beforeStart?: readonly string[];
 }
 
-/** This file exists while the agent manages the group's database. */
+/** The start of each `managedFile`'s name. */
+export const MANAGED = "managed-";
+
+/** This file exists from a database's first deadline or job until its release. */
 export function managedFile(dataDir: string, group: string): string {
-  return join(dataDir, `managed-${group}`);
+  return join(dataDir, MANAGED + group);
 }
 
 /** The drop-in for the database's own unit. `+` frees the command from that unit's user and sandbox. */
