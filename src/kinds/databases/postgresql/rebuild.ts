@@ -15,6 +15,7 @@ import type { Source } from "./compare.js";
 import { HALF_REBUILT } from "./installation.js";
 import { eraseData, eraseOldData, outsideLogBytes, STAGE, setDataAside } from "./old-data.js";
 import { OwnFiles } from "./own-files.js";
+import { WRITE } from "./primary.js";
 import { findProcesses, removeStaleLocks } from "./processes.js";
 import { type CopyPlan, proveCopy } from "./proof.js";
 import { RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
@@ -107,6 +108,10 @@ export class Rebuild {
     await server.shell("removing the abandoned log", 'cd pg_wal; rm -f "$@"', abandoned);
     await this.#ownFiles.restore();
     await this.#finish({});
+    // The server must replay up to the source's insert position, which may lie just past an idle log's last page.
+    await session
+      .run(`BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMMIT`, signal)
+      .catch(() => {});
     return null;
   }
 
