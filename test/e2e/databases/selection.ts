@@ -14,6 +14,12 @@ export interface Rotation {
 /** By topic: the cases that every server plays, as far as it has them. */
 export const DRIVER_CASES: Readonly<Record<string, readonly string[]>> = {
   promote: ["sync/database-killed", "async/agent-dead", "async/promote-twice", "async/promotion-fails"],
+  "frozen promotion": [
+    "async/frozen-in-promotion",
+    "async/frozen-in-resumption-before-mark",
+    "async/frozen-in-resumption-before-open",
+  ],
+  leave: ["async/rebooted-in-leave"],
   drain: ["async/switchover", "async/drain-twice"],
   rejoin: [
     "sync/rejoin-at-once",

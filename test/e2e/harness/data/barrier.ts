@@ -1,6 +1,6 @@
 /**
- * Holds a witness or an agent at a line of its log, so that a fault falls into a step, however short the step or
- * busy the machine. The process does nothing more until the barrier is lifted: see barrier-preload.ts.
+ * Holds a witness or an agent at a line of its log, or before a command, so that a fault falls into a step, however
+ * short the step or busy the machine. The process does nothing more until the barrier is lifted (barrier-preload.ts).
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { until } from "../../../support/until.js";
@@ -27,9 +27,12 @@ export class Barrier {
   readonly #file: string;
   readonly #line: RegExp;
 
-  /** Holds the next process on that host that logs such a line. A host has one barrier at a time. */
-  constructor(host: Host, line: RegExp) {
-    this.#file = fileOf(host);
+  /**
+   * Holds the next process on that host that has logged such a line (`log`), or is about to write it to a socket or
+   * pipe or to run it (`send`). A host has one barrier of each sort at a time.
+   */
+  constructor(host: Host, line: RegExp, sort: "log" | "send" = "log") {
+    this.#file = `${fileOf(host)}.${sort}`;
     this.#line = line;
     rmSync(`${this.#file}.reached`, { force: true });
     writeFileSync(`${this.#file}.new`, line.source);
@@ -37,7 +40,7 @@ export class Barrier {
   }
 
   async reached(): Promise<void> {
-    await until(`a process logs ${this.#line}`, () => existsSync(`${this.#file}.reached`), { everyMs: 5 });
+    await until(`a process reaches ${this.#line}`, () => existsSync(`${this.#file}.reached`), { everyMs: 5 });
   }
 
   lift(): void {

@@ -9,8 +9,10 @@ import * as acts from "./acts.js";
 import { cutOff, HOOK } from "./faults.js";
 import { frozenServerChecked } from "./frozen-check.js";
 import type { Kind } from "./kind.js";
+import { rebootedInLeave } from "./leave-acts.js";
 import { newMachine } from "./machine-acts.js";
 import type { Act, Roles } from "./play.js";
+import { frozenInResumption, frozenInSwitchover } from "./promotion-acts.js";
 import * as restores from "./restore-acts.js";
 import { dataAt, type Servers, type Setup } from "./scene.js";
 import * as standbys from "./standby-acts.js";
@@ -23,6 +25,8 @@ export interface Case {
   readonly act: Act;
   /** The witness that leads, as far as the cluster lets it. Null: the case begins at the first start. */
   readonly leader: Place | null;
+  /** The group is gone afterwards, so the act judges the result itself, and the next case gets a new deployment. */
+  readonly endsGroup?: boolean;
 }
 
 export const SYNC: Setup = { lossBytes: null };
@@ -133,6 +137,9 @@ const ASYNC_CASES: readonly Case[] = [
     "drain-twice": acts.agentKilledDuring("shutdown"),
     "promote-twice": acts.agentKilledDuring("promotion"),
     "promotion-fails": acts.promotionFails,
+    "frozen-in-promotion": frozenInSwitchover,
+    "frozen-in-resumption-before-mark": frozenInResumption("mark"),
+    "frozen-in-resumption-before-open": frozenInResumption("open"),
     "standby-within-loss": standbys.withinLoss,
     "restored-within-loss": restores.withinLoss,
     "standby-beyond-loss": standbys.beyondLoss,
@@ -193,6 +200,13 @@ export function casesOf(kind: Kind): Case[] {
     ...(setup === SYNC
       ? on("writes", { ...ASYNC, hasSmallDisks: true }, { "log-outgrows-disk-async": logOutgrowsDisk })
       : []),
+    {
+      name: "async/rebooted-in-leave",
+      setup: ASYNC,
+      act: rebootedInLeave,
+      leader: "c",
+      endsGroup: true,
+    } as const,
   ];
   // Each setup is deployed once.
   const placeOf = (one: Case): number => all.findIndex((first) => first.setup === one.setup);

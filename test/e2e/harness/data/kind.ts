@@ -14,6 +14,8 @@ export interface Kind {
   readonly rowBytes: number;
   /** The URL of a module that exports `connect`, for the writers' processes. */
   readonly client: string;
+  /** By step: what the agent sends or runs for it, so that a barrier can hold the agent just before. */
+  readonly promotion: Readonly<Record<PromotionStep, RegExp>>;
   /** Why it refuses `loss: none`. The cases that only `sync/` has are then played under `async/`. */
   readonly whyAsynchronous?: string;
   /** By the name of a case: why it cannot apply. */
@@ -24,6 +26,9 @@ export interface Kind {
   readonly group?: object;
   server(place: ServerPlace): Server;
 }
+
+/** `mark`: changes the file by which the lease's end tells a primary from a standby. `open`: allows writes. */
+export type PromotionStep = "mark" | "open";
 
 /** Connects as an application. Rejects soon if the address is silent. */
 export type Connect = (address: string) => Promise<Session>;

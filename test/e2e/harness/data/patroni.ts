@@ -16,6 +16,7 @@ export const PATRONI: Kind = {
   name: "patroni",
   versions: { ...POSTGRESQL.versions, debian: "/usr/bin" },
   whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
+  promotion: { mark: /^promoting/, open: /kill -USR1/ },
   cases: [
     ...SITE_CASES,
     ...readerCases(ASYNC),

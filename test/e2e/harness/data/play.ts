@@ -19,7 +19,7 @@ export interface Roles {
 export type Act = (scene: DataScene, roles: Roles) => Promise<void>;
 
 export interface Played {
-  /** Null: it was the first start. */
+  /** Null: it was the first start, or the group is gone. */
   readonly outageMs: number | null;
   readonly acknowledged: number;
   readonly lost: number;
@@ -29,8 +29,13 @@ export interface Played {
   readonly figures: DataScene["figures"];
 }
 
-/** `leader`: null for an act that begins at the first start. Throws if a promise was broken. */
-export async function play(scene: DataScene, act: Act, leader: Place | null = "c"): Promise<Played> {
+/** `leader` and `endsGroup`: as in `Case`. Throws if a promise was broken. */
+export async function play(
+  scene: DataScene,
+  act: Act,
+  leader: Place | null = "c",
+  endsGroup = false,
+): Promise<Played> {
   const { on } = scene;
   let primary: HostName = "a";
   let index = 0;
@@ -45,6 +50,10 @@ export async function play(scene: DataScene, act: Act, leader: Place | null = "c
   scene.figures = undefined;
   const fromMs = clockMs();
   await act(scene, { primary, standby: other(primary) });
+  if (endsGroup) {
+    const acknowledged = scene.writers.acks.filter(({ atMs }) => atMs > fromMs).length;
+    return { outageMs: null, acknowledged, lost: 0, steps: "", figures: scene.figures };
+  }
   const { acks, lost, failover } = await settleAndJudge(scene);
   const steps = (await scene.history(index))
     .filter(({ kind }) => kind === "decision" || kind === "step_finished")

@@ -279,6 +279,8 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
+  // A former primary may be restarted without standby.signal, instead of being promoted in place.
+  promotion: { mark: /^promoting|rm -f .* standby\.signal$/, open: /pg_promote|pg_ctl start/ },
   cases: [
     ...POSTGRESQL_HAZARDS,
     ...COMMIT_CASES,

@@ -252,6 +252,7 @@ function kindOf(name: string, versions: Kind["versions"]): Kind {
     versions,
     rowBytes: "*3 $5 rpush $7 numbers $1 1 ".replaceAll(" ", "\r\n").length,
     client: new URL("./redis-client.js", import.meta.url).href,
+    promotion: { mark: /# promoted/, open: /\$2\s+NO\s+\$3\s+ONE/ },
     whyAsynchronous: "a write is acknowledged before any replica has it",
     inapplicable: {
       "async/standby-paused": noReplay,

@@ -19,6 +19,28 @@ import { assertLogRests } from "./witness-acts.js";
 /** By then the leader has recorded the last position of a primary that has stopped. */
 const LAST_RECORD_MS = 6000;
 
+type Age = "within loss" | "beyond loss";
+
+/**
+ * Takes a snapshot, outdates it, and returns its restore. The group stays on hold, or it would move before the server
+ * is back.
+ */
+export async function outdatedCopy(
+  scene: DataScene,
+  site: HostName,
+  extent: Extent,
+  age: Age,
+): Promise<() => Promise<void>> {
+  await scene.order({ kind: "hold", group: GROUP, by: "operator", reason: "restore" });
+  const putBack = await snapshot(scene, site, extent);
+  if (extent === "host") await recoversFromPause(scene, site);
+  const { lossBytes } = scene.setup;
+  if (lossBytes !== null && age === "beyond loss") await scene.servers[site].fill(1.2 * lossBytes);
+  // The witnesses hear a position with the next renewal.
+  await Promise.all([written(scene, site, 3 * DISCARD_MAX), sleep(LEASE_MS / 2)]);
+  return putBack;
+}
+
 /** An administrator's restore of the primary, step by step. */
 class Restore {
   readonly #scene: DataScene;
@@ -31,20 +53,13 @@ class Restore {
     [this.#scene, this.#site, this.#extent, this.#putBack] = [scene, site, extent, putBack];
   }
 
-  /** Takes the snapshot, and outdates it. Without the hold, the group would move before the server is back. */
   static async prepare(
     scene: DataScene,
     site: HostName,
     extent: Extent,
-    age: "within loss" | "beyond loss" = "beyond loss",
+    age: Age = "beyond loss",
   ): Promise<Restore> {
-    await scene.order({ kind: "hold", group: GROUP, by: "operator", reason: "restore" });
-    const putBack = await snapshot(scene, site, extent);
-    if (extent === "host") await recoversFromPause(scene, site);
-    const { lossBytes } = scene.setup;
-    if (lossBytes !== null && age === "beyond loss") await scene.servers[site].fill(1.2 * lossBytes);
-    // The witnesses hear a position with the next renewal.
-    await Promise.all([written(scene, site, 3 * DISCARD_MAX), sleep(LEASE_MS / 2)]);
+    const putBack = await outdatedCopy(scene, site, extent, age);
     return new Restore(scene, site, extent, putBack);
   }
 

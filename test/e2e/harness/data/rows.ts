@@ -30,6 +30,14 @@ export async function assertServesAll(scene: DataScene, site: HostName): Promise
   assert.ok(length === 0, `${site} serves without ${length} acknowledged rows`);
 }
 
+/** That site has acknowledged no row since then, even to a local client. A server that is down takes no writes. */
+export async function assertReadOnly(scene: DataScene, site: HostName, sinceMs: number): Promise<void> {
+  const isWritable = await scene.servers[site].isWritable().catch(() => false);
+  const { length } = scene.writers.acks.filter((ack) => ack.site === site && ack.atMs > sinceMs);
+  assert.ok(length === 0, `${site} has acknowledged ${length} rows that it had to refuse`);
+  assert.ok(!isWritable, `the database at ${site} is writable`);
+}
+
 /** The rejoin at that site has counted the rows, has saved the log that holds them, and waits for consent. */
 export function assertSetAside(
   { on }: DataScene,

@@ -16,15 +16,16 @@ export class Stage {
 
   /** Throws if a promise was broken, after printing the ends of the logs. */
   async play(one: Case): Promise<Played> {
-    const { setup, act, leader } = one;
+    const { setup, act, leader, endsGroup } = one;
     if (!this.#current?.isIntact || this.#current.scene.setup !== setup || leader === null)
       await this.clear();
     this.#current ??= { scene: await this.#deploy(one), isIntact: true };
     const current = this.#current;
     current.isIntact = false;
     try {
-      const played = await play(current.scene, act, leader);
+      const played = await play(current.scene, act, leader, endsGroup);
       current.isIntact = true;
+      if (endsGroup) await this.clear();
       return played;
     } catch (error) {
       console.error(current.scene.on.tails());
