@@ -73,6 +73,16 @@ export function watchLeave(world: World, hosts: Hosts): void {
       // A primary's departure includes checking, promoting and releasing its database.
       const isForDatabase = effect.kind === "data_job" || effect.kind === "data_deadline";
       const record = host.departures.records.get(group);
+      if (
+        effect.kind === "data_job" &&
+        effect.job.kind === "release" &&
+        letGo.get(host)?.has(group) &&
+        !record
+      )
+        throw new Violation(
+          ORDER,
+          `${host.agent} releases its database before it has recorded its departure`,
+        );
       if (isForDatabase && record?.role !== "standby" && record?.isDone !== true) return;
       if (letGo.get(host)?.has(group) || host.departures.records.has(group))
         throw new Violation(NO_GAP, `${host.agent} has let go of ${group}, and orders ${effect.kind}`);

@@ -83,6 +83,7 @@ export class HostedDatabase {
   #lastJob: Promise<unknown> = Promise.resolve();
   #stopping = new AbortController();
   #jobsEnded = 0;
+  #hasLeft = false;
   /** When each recent line was logged. */
   readonly #logged = new Map<string, number>();
 
@@ -109,7 +110,7 @@ export class HostedDatabase {
     this.#untilMonoMs = untilMonoMs;
     this.#unguarded = faultOf(
       untilMonoMs === Number.POSITIVE_INFINITY
-        ? this.leaveAlone()
+        ? this.#leaveAlone()
         : Promise.all([this.#guard.set(untilMonoMs, this.database.stopCommand), this.#mark()]),
     );
   }
@@ -139,8 +140,14 @@ export class HostedDatabase {
       throw new Error("the database would start writable at this standby: see `pointsman agent check`");
   }
 
+  /** The last step of a departure. From now on, nothing about the database is a fault. */
+  async leave(): Promise<void> {
+    this.#hasLeft = true;
+    await this.#leaveAlone();
+  }
+
   /** Ends the deadline, and forgets that the database was managed. */
-  async leaveAlone(): Promise<void> {
+  async #leaveAlone(): Promise<void> {
     this.#guard.dismiss();
     await this.#marking;
     this.#marking = null;
@@ -179,6 +186,7 @@ export class HostedDatabase {
   }
 
   async faults(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
+    if (this.#hasLeft) return [];
     const unguarded = await this.#unguarded;
     return [
       ...(unguarded === null ? [] : [unguarded]),

@@ -209,7 +209,7 @@ export class Departures {
       ]);
       for (const result of results) if (result.status === "rejected") throw result.reason;
       if (pendingDatabase !== undefined) return;
-      await database?.leaveAlone();
+      await database?.leave();
       const remark = (await asRoot("release", leaving)).join("; ");
       await recordLeft(config, group, { role, isDone: true, ...(remark !== "" && { remark }) });
       forgetFound(config, group);

@@ -24,6 +24,8 @@ interface Task {
 interface DepartureTask extends Departure, Task {
   /** The latest `leave` effect had `pendingDatabase`, so its success does not complete the departure. */
   isPartial: boolean;
+  /** The departure is on the disk. */
+  isRecorded: boolean;
 }
 
 export class Leaving {
@@ -42,7 +44,7 @@ export class Leaving {
 
   restore(departures: readonly DepartureReport[]): void {
     for (const { group, role, isDone } of departures)
-      this.#departures.set(group, { group, role, isPartial: false, ...newTask(isDone) });
+      this.#departures.set(group, { group, role, isPartial: false, isRecorded: true, ...newTask(isDone) });
   }
 
   has(group: string): boolean {
@@ -77,10 +79,12 @@ export class Leaving {
   }
 
   onPerformed(op: number, failure: string | null, atMonoMs: number): void {
-    const task = [...this.#departures.values(), this.#finish].find((one) => one.op === op);
-    if (task === undefined) return;
+    const departure = [...this.#departures.values()].find((one) => one.op === op);
+    const task = departure ?? this.#finish;
+    if (task.op !== op) return;
+    if (departure !== undefined && failure === null) departure.isRecorded = true;
     task.op = null;
-    task.isDone = failure === null && !("isPartial" in task && task.isPartial);
+    task.isDone = failure === null && departure?.isPartial !== true;
     task.failure = failure === null ? null : { text: cutFaultText(failure), atMonoMs };
     this.#context.isReportDue = true;
   }
@@ -98,7 +102,13 @@ export class Leaving {
     if (this.#orders.size + this.#departures.size === 0) return;
     for (const [group, order] of this.#orders) {
       if (order.stage === "wait" || this.has(group) || !letGo(group, order)) continue;
-      this.#departures.set(group, { group, role: order.role, isPartial: false, ...newTask(false) });
+      this.#departures.set(group, {
+        group,
+        role: order.role,
+        isPartial: false,
+        isRecorded: false,
+        ...newTask(false),
+      });
       this.#finish = newTask(false);
       this.#context.isReportDue = true;
     }
@@ -114,7 +124,7 @@ export class Leaving {
     const { group, failure, isPartial } = departure;
     const isEffectDue = isDue(departure, monoMs);
     if (isEffectDue && failure !== null) database?.onLeaveFailed();
-    database?.updateLeave(monoMs);
+    database?.updateLeave(monoMs, departure.isRecorded);
     const pending = database?.leave?.isReleased === false ? database.leave : null;
     if (!isEffectDue || (pending !== null && isPartial && failure === null)) return;
     departure.isPartial = pending !== null;

@@ -40,7 +40,7 @@ async function leave(
       const { outcome } = await hosted.run({ kind: "release" }, AbortSignal.timeout(60_000));
       assert.equal(outcome.kind, "done", outcome.message);
     }
-    await hosted.leaveAlone();
+    await hosted.leave();
     await database.leave(role === "primary", AbortSignal.timeout(60_000));
   }
 }

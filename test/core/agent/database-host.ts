@@ -128,7 +128,7 @@ export class Host {
     const { database, monoMs, ticket } = this;
     const key = { group: "shop", epoch: epoch(ticket.epoch), step: "promote", attempt: 1 } as const;
     this.#noteState();
-    if (this.isLeaving) database.updateLeave(monoMs);
+    if (this.isLeaving) database.updateLeave(monoMs, true);
     else
       database.update(monoMs, {
         leaseEndMonoMs: this.hasLease ? this.leaseEndMonoMs : null,

@@ -155,6 +155,12 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "crashes while its departure keeps failing",
     agent("leaving", "database?.onLeaveFailed();", ";"),
   ],
+  [
+    "a database is released before its departure is on the disk",
+    ORDER,
+    "a database resumes after a reboot in mid-leave",
+    agent("leaving", "updateLeave(monoMs, departure.isRecorded)", "updateLeave(monoMs, true)"),
+  ],
 ];
 
 export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({

@@ -31,7 +31,14 @@ import { Followers } from "./followers.js";
 import { assertMayStart } from "./invariants.js";
 import type { DataJob } from "./job.js";
 import { checkedOutcome, DataJobs } from "./jobs.js";
-import { baselineOf, dataOf, ENDLESS_MONO_MS, type LeaveBaseline, replyWhileLeaving } from "./leave.js";
+import {
+  baselineOf,
+  dataOf,
+  ENDLESS_MONO_MS,
+  type LeaveBaseline,
+  type LeaveProgress,
+  replyWhileLeaving,
+} from "./leave.js";
 import { PlanStep } from "./plan-step.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
 import {
@@ -117,7 +124,7 @@ export class Database {
   #spareIn: Epoch | null = null;
   #verified: DataClaim["verified"];
   /** Null unless this host has begun to leave as the group's primary. */
-  #leave: { readonly baseline: LeaveBaseline | undefined; isReleased: boolean } | null = null;
+  #leave: LeaveProgress | null = null;
 
   constructor(self: Identity, untilMonoMs: number, context: AgentContext) {
     this.#self = self;
@@ -253,11 +260,15 @@ export class Database {
   /** From now on, call `updateLeave` instead of `update`. `stored`: the baseline that an earlier process recorded. */
   beginLeave(monoMs: number, stored?: LeaveBaseline): void {
     this.#reply = replyWhileLeaving(this.#self, stored ? dataOf(this.#self.site, stored) : this.#data);
-    this.#leave = { baseline: baselineOf(this.#data, this.reading(monoMs)), isReleased: false };
+    this.#leave = {
+      baseline: baselineOf(this.#data, this.reading(monoMs)),
+      isRecorded: false,
+      isReleased: false,
+    };
   }
 
   /** Null unless this host has begun to leave as the group's primary. */
-  get leave(): { readonly baseline: LeaveBaseline | undefined; readonly isReleased: boolean } | null {
+  get leave(): Readonly<LeaveProgress> | null {
     return this.#leave;
   }
 
@@ -275,8 +286,10 @@ export class Database {
     if (this.#leave !== null && !this.#isUpAsPrimary) this.#leave.isReleased = false;
   }
 
-  updateLeave(monoMs: number): void {
-    if (this.#leave?.isReleased === false) this.update(monoMs, WHILE_LEAVING);
+  updateLeave(monoMs: number, isRecorded: boolean): void {
+    if (this.#leave?.isReleased !== false) return;
+    this.#leave.isRecorded = isRecorded;
+    this.update(monoMs, WHILE_LEAVING);
   }
 
   onReply(heard: SavedReply, monoMs: number): void {
@@ -398,7 +411,7 @@ export class Database {
     }
     if (job.kind === "release") {
       this.#apply({ kind: "released" });
-      if (this.#leave !== null) this.#leave.isReleased = true;
+      if (this.#leave !== null) this.#leave.isReleased = this.#isUpAsPrimary;
     }
   }
 
@@ -582,7 +595,8 @@ export class Database {
   }
 
   #wantedToLeave(monoMs: number): readonly DataJob[] {
-    if (this.#isUpAsPrimary && this.#passesCheck) return [{ kind: "release" }];
+    // A released database starts writable, so after a reboot only the record could have it checked.
+    if (this.#isUpAsPrimary && this.#passesCheck) return this.#leave?.isRecorded ? [{ kind: "release" }] : [];
     // After a failed check, whoever has stopped the server may be putting the newer files back.
     const isRestoring = this.#downtime.hasJustStopped(monoMs) || this.#check.behind !== undefined;
     if (!this.#mayResume || (this.#downtime.isStoppedByOthers && isRestoring)) return [];

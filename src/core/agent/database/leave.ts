@@ -23,6 +23,14 @@ export interface LeaveBaseline {
   readonly lossBytes: number;
 }
 
+export interface LeaveProgress {
+  readonly baseline: LeaveBaseline | undefined;
+  /** The host has stored the departure and its baseline. */
+  isRecorded: boolean;
+  /** A `release` job has succeeded on the running primary. */
+  isReleased: boolean;
+}
+
 const baselineShape = shape<LeaveBaseline>({ epoch: count, reached: branches, lossBytes: count });
 
 export function isLeaveBaseline(value: unknown): value is LeaveBaseline {

@@ -105,6 +105,9 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
 export async function release(server: Server, signal: AbortSignal): Promise<string> {
   if ((await server.contents()) !== "database") return "there is no database";
   const role = await server.role(signal);
+  // A primary that is only slow would be left to start read-only, with no agent to promote it.
+  if (role === null && (await server.postmaster()) !== null && !(await server.staysReadOnly()))
+    throw new DatabaseError("PostgreSQL does not answer, so its role is unknown");
   if ((await server.text(SIGNAL)) === "") await guardArchive(server, "none");
   const settings = { synchronous_standby_names: "" };
   await (role === null ? storeSettings(server, settings) : server.apply(settings, signal));

@@ -61,12 +61,7 @@ async function powerOffInLeave(scene: DataScene, site: HostName): Promise<void> 
   await barrier.reached().catch(async (error: Error) => {
     assert.fail(`${error.message}: ${JSON.stringify(await leaving)}`);
   });
-  // The record may still be on its way to the disk. A frozen server then holds up the job instead.
-  if (!isRecorded()) {
-    for (const program of ["patroni", scene.servers[site].program]) host.kill(program, "SIGSTOP");
-    barrier.lift();
-    await until("the departure is recorded", isRecorded, { everyMs: 5 });
-  }
+  assert.ok(isRecorded(), "the release has begun before the departure is recorded");
   await powerOff(scene, site);
   barrier.lift();
   beforeTask.lift();
