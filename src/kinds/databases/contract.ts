@@ -33,7 +33,11 @@ export interface DatabasePlace {
   readonly stateDir: string;
   /** The group's virtual addresses on this host. */
   readonly addresses: readonly string[];
-  /** A shell condition, for any user: the time at which `stopCommand` will be run is still ahead. */
+  /**
+   * A shell condition, for any user: the time at which `stopCommand` will be run is still ahead. MySQL and Patroni test
+   * it in the command that allows writes. PostgreSQL and Redis instead first mark the server as being promoted, so that
+   * `stopCommand` ends it, and rely on the job's cancellation before that mark.
+   */
   readonly hasLease: string;
 }
 

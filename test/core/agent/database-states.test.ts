@@ -65,7 +65,7 @@ test("a job that breaks an invariant stops the agent", () => {
   const source = { site: b, epoch: epoch(2), synced: [], token: 1 };
   const data = { isSynchronous: false, isLeaving: false, isOnHold: false, source };
   const reply = { group: "shop", held: null, over: epoch(1), serve: true, coming: null, primary: b, data };
-  const sure = { isBusy: false, isLeaving: false, passesCheck: true, isSourceRead: true };
+  const sure = { isBusy: false, isDeparting: false, passesCheck: true, isSourceRead: true };
   const fenced: JobStart = { monoMs: 10, site: a, state: { kind: "fenced" }, reply, ...sure };
   const leased: JobStart = { ...fenced, state: { kind: "leased", untilMonoMs: 11 } };
   const promote: DataJob = { kind: "promote", holdCommits: true };
@@ -77,13 +77,14 @@ test("a job that breaks an invariant stops the agent", () => {
     [promote, { ...leased, monoMs: 11 }, /no running deadline/],
     [promote, { ...leased, passesCheck: false }, /promotion check/],
     [promote, { ...leased, isBusy: true }, /another job/],
+    [{ kind: "sync", sites: [] }, fenced, /no running deadline/],
     [rejoin, leased, /may be writable/],
     [{ ...rejoin, from: a }, fenced, /not the source/],
     [rejoin, { ...fenced, reply: { ...reply, primary: a } }, /does not hold the ticket/],
     [rejoin, { ...fenced, isSourceRead: false }, /no readings/],
     [{ kind: "start" }, { ...fenced, state: { kind: "unmanaged" } }, /the operator's/],
     [{ kind: "release" }, leased, /unchecked/],
-    [{ kind: "release" }, { ...leased, isLeaving: true, passesCheck: false }, /unchecked/],
+    [{ kind: "release" }, { ...leased, isDeparting: true, passesCheck: false }, /unchecked/],
     [{ kind: "stop", graceMs: 0 }, leased, /would not count/],
   ] as const)
     assert.throws(() => assertMayStart(job, start), fault);

@@ -33,25 +33,45 @@ const AHEAD: Comparison = { ...INTACT, surplus: "logged" };
 
 const REJOINS: readonly (readonly [string, RejoinFacts, RejoinDecision["action"], RegExp])[] = [
   ["an empty directory", { server: "absent" }, "copy", /no whole database/],
-  ["a server that does not start", { server: "unstartable" }, "replace", /does not start/],
+  ["a server that does not start", { server: "unstartable" }, "keep and copy", /does not start/],
   ["a streaming replica", { server: "following" }, "stay", /already/],
   ["an intact old primary", INTACT, "follow", /nothing that the source lacks/],
   ["a new replica of the source", { ...BLANK, pointsAtSource: true }, "follow", /nothing/],
-  ["a database without GTIDs", BLANK, "replace", /cannot be compared/],
-  ["reused GTIDs", { ...INTACT, hasReusedGtids: true }, "replace", /other rows/],
-  ["GTIDs that may be reused", { ...INTACT, hasReusedGtids: "unknown" }, "replace", /rule out a restore/],
+  ["a database without GTIDs", BLANK, "keep and copy", /cannot be compared/],
+  ["reused GTIDs", { ...INTACT, hasReusedGtids: true }, "keep and copy", /other rows/],
+  [
+    "GTIDs that may be reused",
+    { ...INTACT, hasReusedGtids: "unknown" },
+    "keep and copy",
+    /rule out a restore/,
+  ],
   ["an older copy", OLDER, "copy", /older copy/],
   ["a replica with a gap", { ...INTACT, hasGap: true }, "copy", /older copy/],
-  ["an older copy that waits for consent", { ...OLDER, isWaiting: true }, "replace", /cannot be compared/],
-  ["an older copy that no agent knew", { ...OLDER, isAccountedFor: false }, "replace", /cannot be compared/],
-  ["an unrelated database", { ...OLDER, surplus: "unexamined" }, "replace", /cannot be compared/],
+  [
+    "an older copy that waits for consent",
+    { ...OLDER, isWaiting: true },
+    "keep and copy",
+    /cannot be compared/,
+  ],
+  [
+    "an older copy that no agent knew",
+    { ...OLDER, isAccountedFor: false },
+    "keep and copy",
+    /cannot be compared/,
+  ],
+  ["an unrelated database", { ...OLDER, surplus: "unexamined" }, "keep and copy", /cannot be compared/],
   ["a source that has purged its log", { ...INTACT, refusal: "purged" }, "copy", /source has purged/],
-  ["a source that lacks its last GTID", { ...INTACT, refusal: "diverged" }, "replace", /never logged/],
+  ["a source that lacks its last GTID", { ...INTACT, refusal: "diverged" }, "keep and copy", /never logged/],
   ["a surplus that may be harmless", { ...INTACT, surplus: "unexamined" }, "forget", /harmless/],
-  ["a surplus that is purged", { ...INTACT, surplus: "purged" }, "replace", /only it had/],
+  ["a surplus that is purged", { ...INTACT, surplus: "purged" }, "keep and copy", /only it had/],
   ["a surplus on MariaDB", AHEAD, "flashback", /source lacks/],
-  ["a surplus on MySQL", { ...AHEAD, hasFlashback: false }, "discard", /source lacks/],
-  ["a surplus from a restored source", { ...AHEAD, isSourceRestored: true }, "discard", /restored source/],
+  ["a surplus on MySQL", { ...AHEAD, hasFlashback: false }, "save log and copy", /source lacks/],
+  [
+    "a surplus from a restored source",
+    { ...AHEAD, isSourceRestored: true },
+    "save log and copy",
+    /restored source/,
+  ],
 ];
 
 for (const [name, facts, action, reason] of REJOINS)
@@ -85,12 +105,12 @@ function allComparisons(): Comparison[] {
 
 test("unless its GTIDs are known to be its own, a server is kept whole and waits for consent", () => {
   for (const facts of allComparisons())
-    if (facts.hasReusedGtids !== false) assert.equal(decideRejoin(facts).action, "replace");
+    if (facts.hasReusedGtids !== false) assert.equal(decideRejoin(facts).action, "keep and copy");
 });
 
 test("a server with a surplus neither follows nor is copied without keeping it", () => {
   for (const facts of allComparisons())
-    if (facts.surplus !== "none") assert.doesNotMatch(decideRejoin(facts).action, /stay|follow|copy/);
+    if (facts.surplus !== "none") assert.doesNotMatch(decideRejoin(facts).action, /^(stay|follow|copy)$/);
 });
 
 const REPLICA: PromotionFacts = {

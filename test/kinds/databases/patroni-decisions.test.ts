@@ -70,7 +70,11 @@ const REJOINS: readonly [string, Partial<RejoinFacts>, RejoinDecision][] = [
   ["it needs a rewind", { way: "rewind" }, { kind: "take" }],
   ["it needs a copy", { way: "copy" }, { kind: "take" }],
   ["it could not be compared", {}, { kind: "take" }],
-  ["its writes cannot be counted", { way: "copy", uncountedId: "x" }, { kind: "take-with-consent", id: "x" }],
+  [
+    "its writes cannot be counted",
+    { way: "copy", uncountedId: "x" },
+    { kind: "take-after-consent", id: "x" },
+  ],
   [
     "another member may have more log",
     { peerAhead: "a2:5432" },
@@ -90,6 +94,6 @@ test("only a log that is known to fit is followed, and uncounted writes always n
       for (const peerAhead of [null, "a2:5432"]) {
         const { kind } = decideRejoin({ way, uncountedId, peerAhead });
         assert.equal(kind === "follow", way === "follow" && uncountedId === null);
-        assert.equal(kind === "take-with-consent", uncountedId !== null);
+        assert.equal(kind === "take-after-consent", uncountedId !== null);
       }
 });

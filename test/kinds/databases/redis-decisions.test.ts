@@ -62,7 +62,7 @@ const RUNNING = {
 const DETACHED = {
   ...SOURCE,
   round: "detached",
-  isCovered: false,
+  sourceHasAll: false,
   isEmpty: false,
   isSourceMarked: true,
   ownTransactions: "unknown",
@@ -73,7 +73,7 @@ const REJOINS: readonly (readonly [RejoinFacts, RejoinDecision["kind"], string])
   [{ ...RUNNING, hasWriteError: true, isAttached: true }, "refuse", "cannot write"],
   [{ ...RUNNING, isAttached: true }, "follow", "already replicates"],
   [RUNNING, "detach", "has to be compared"],
-  [{ ...DETACHED, isCovered: true }, "follow", "has all its writes"],
+  [{ ...DETACHED, sourceHasAll: true }, "follow", "has all its writes"],
   [{ ...DETACHED, isEmpty: true }, "keep_snapshot_and_follow", "is empty"],
   [{ ...DETACHED, isSourceMarked: false, ownTransactions: 0 }, "refuse", "has not taken charge"],
   [DETACHED, "keep_all_and_follow", "cannot be counted"],
@@ -95,10 +95,16 @@ for (const [facts, kind, why] of REJOINS)
 test("writes that cannot be counted are never replaced without consent", () => {
   for (const isSourcePrimary of BOTH)
     for (const isSourceMarked of BOTH)
-      for (const isCovered of BOTH)
+      for (const sourceHasAll of BOTH)
         for (const isEmpty of BOTH) {
-          const { kind } = decideRejoin({ ...DETACHED, isSourcePrimary, isSourceMarked, isCovered, isEmpty });
-          const isProvenSafe = isSourcePrimary && (isCovered || isEmpty);
+          const { kind } = decideRejoin({
+            ...DETACHED,
+            isSourcePrimary,
+            isSourceMarked,
+            sourceHasAll,
+            isEmpty,
+          });
+          const isProvenSafe = isSourcePrimary && (sourceHasAll || isEmpty);
           assert.equal(kind !== "refuse" && kind !== "keep_all_and_follow", isProvenSafe);
         }
 });

@@ -1,9 +1,14 @@
 /**
- * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C12).
+ * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C12). Read
+ * state.ts and invariants.ts first.
  *
- * Replies, readings and the ends of jobs only update what is known. After each, `update` moves the state (state.ts) and
- * starts at most one job, for which invariants.ts must hold. A database becomes writable only by the `promote` job of
- * `#towardsPromotion`, and its data is replaced only by the `rejoin` job of `#wantedAsStandby`.
+ * Replies, readings and the ends of jobs only update what is known. After each, `update` moves the state and starts at
+ * most one job. The agent makes a database writable only with the `promote` job of `#towardsPromotion`, though its
+ * commits may be held until the next `sync`. It replaces data only with the `rejoin` job of `#wantedAsStandby`. Patroni
+ * can also rewind a member by itself (kinds/databases/patroni/rewinds.ts).
+ *
+ * Three things are "held" here: the ticket by a site (`held`), the group by an operator (`isOnHold`), and a new
+ * primary's commits (`holdCommits`).
  */
 import { type Epoch, epoch, type SiteId } from "../../base/ids.js";
 import type { AgentGroupReport, OrderOutcome } from "../../model/agents/agent.js";
@@ -457,7 +462,7 @@ export class Database {
       state: this.#state,
       reply: this.#reply,
       isBusy: this.isBusy,
-      isLeaving: this.#leave !== null,
+      isDeparting: this.#leave !== null,
       passesCheck: this.#passesCheck,
       isSourceRead: this.#upstream.isSourceRead(this.reading(monoMs), monoMs),
     });
@@ -612,12 +617,8 @@ export class Database {
       return this.#facts.role === "stopped" && !this.#downtime.hasJustStopped(monoMs) && mayStart
         ? [{ kind: "start" }]
         : [];
-    if (
-      this.#upstream.isFollowing(from, monoMs) ||
-      this.#state.kind !== "fenced" ||
-      data.source === undefined
-    )
-      return [];
+    const mayRejoin = this.#state.kind === "fenced" && !this.#upstream.isFollowing(from, monoMs);
+    if (!mayRejoin || data.source === undefined) return [];
     const { epoch, covers = [] } = data.source;
     const isCovered = data.isSynchronous && covers.includes(this.#self.site);
     return [
@@ -626,7 +627,7 @@ export class Database {
   }
 
   #wantedAsPrimary(
-    { isSynchronous, isStrict = false, isLeaving }: DataReply,
+    { isSynchronous, isStrict = false, isLeaving: isMovingAway }: DataReply,
     serving: Epoch | null,
   ): readonly DataJob[] {
     const facts = this.#facts;
@@ -637,7 +638,7 @@ export class Database {
     const isTried = verified?.epoch === this.#reply?.held;
     const isFree = isTried || (serving === null && followers.watchedMs > TIMEOUT_MS);
     const mayWait = isSynchronous && facts.whyAsynchronous === undefined;
-    const mayAdd = mayWait && isFree && !isLeaving;
+    const mayAdd = mayWait && isFree && !isMovingAway;
     const sync = this.#synced.due(facts, followers, { mayAdd, isStrict: mayWait && isStrict });
     const isVerifyDue =
       serving === this.#reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");

@@ -16,7 +16,7 @@ export interface JobStart {
   /** Another job is running. */
   readonly isBusy: boolean;
   /** This host has begun to leave as the group's primary (leave.ts). */
-  readonly isLeaving: boolean;
+  readonly isDeparting: boolean;
   /** The database has everything that it should have (promotion-check.ts). */
   readonly passesCheck: boolean;
   /** The source has given a recent reading, which it does only once it has passed that check itself. */
@@ -31,7 +31,7 @@ export function assertMayStart(job: DataJob, start: JobStart): void {
   must(!start.isBusy, "another job is running");
   if (job.kind === "release")
     return must(
-      reply?.data === undefined || (start.isLeaving && start.passesCheck),
+      reply?.data === undefined || (start.isDeparting && start.passesCheck),
       "it would start writable unchecked",
     );
   // A planned move may be the first thing that happens to the operator's primary.
@@ -39,10 +39,10 @@ export function assertMayStart(job: DataJob, start: JobStart): void {
     state.kind !== "unmanaged" || (job.kind === "drain" && reply?.data !== undefined),
     "it is the operator's",
   );
-  if (job.kind === "promote") {
+  // A `sync` ends the hold on a promoted database's commits.
+  if (job.kind === "promote" || job.kind === "sync")
     must(state.kind === "leased" && timeLeftMs(state, monoMs) > 0, "the host has no running deadline");
-    must(start.passesCheck, "it has not passed the promotion check");
-  }
+  if (job.kind === "promote") must(start.passesCheck, "it has not passed the promotion check");
   if (job.kind === "rejoin") {
     must(state.kind === "fenced", "it may be writable");
     must(job.from !== site && job.from === reply?.data?.source?.site, `${job.from} is not the source`);

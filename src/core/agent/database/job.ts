@@ -20,9 +20,10 @@ export type DataJob =
   | { readonly kind: "inspect"; readonly expected?: readonly Branch[] }
   /**
    * Make the database writable, starting it if need be, and make every later start read-only. `holdCommits`: unless it
-   * is writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as
-   * when it last ran. Fails for good if it is empty or half rebuilt. `abandons`: it once had these branches, and goes
-   * on with less of them. A standby that has the rest must then not mistake the new writes for their continuation.
+   * is writable already, it acknowledges nothing until the next `sync` or `release`; MySQL stays read-only for that.
+   * Otherwise commits wait for the same sites as when it last ran. Fails for good if it is empty or half rebuilt.
+   * `abandons`: it once had these branches, and goes on with less of them. A standby that has the rest must then not
+   * mistake the new writes for their continuation.
    */
   | {
       readonly kind: "promote";
@@ -51,9 +52,10 @@ export type DataJob =
   | { readonly kind: "start" }
   /**
    * Make the database a standby of `from`, by a rewind or a copy if need be. What only this site has is counted and
-   * kept first; more than `DISCARD_MAX` transactions need `discard` to be their `Diverged.id`. While `from` does not
-   * answer as a primary, it does no more than `start`, and fails. Cancelling it never interrupts a rewind. `isCovered`
-   * (`DataSource.covers`) raises that limit to the number of commits that can have been waiting.
+   * saved first. More than `DISCARD_MAX` transactions, or any that cannot be counted, stay in place until `discard` is
+   * their `Diverged.id`; an uncounted database is then kept whole. While `from` does not answer as a primary, the job
+   * fails, and changes no data. Cancelling it never interrupts a rewind. `isCovered` (`DataSource.covers`, so only with
+   * `loss: none`) raises the limit to the number of commits that can have been waiting.
    */
   | {
       readonly kind: "rejoin";

@@ -15,7 +15,7 @@ import type { SavedReply } from "../handover-state.js";
 /** The end of a leaving primary's lease. It is finite, because an infinite deadline means that there is none. */
 export const ENDLESS_MONO_MS = Number.MAX_SAFE_INTEGER;
 
-/** What the database had when its departure began. */
+/** What the database had when its departure began. Only the witnesses know of a restore that was accepted later. */
 export interface LeaveBaseline {
   /** The epoch of the `DataSource`. */
   readonly epoch: Epoch;

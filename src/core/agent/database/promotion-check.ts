@@ -2,8 +2,13 @@
  * The last check before a database is made writable (docs/internals/protocol.md, C8 and C9): the source must have what
  * it once had, and a standby what was confirmed in its name.
  *
- * A reading may be older than the expectation that it is compared with. So any reading can pass the check, but only
- * the fresh reading after an `inspect` or `start` job can fail it.
+ * The leader says what is expected (health/database/expected.ts), and expects no confirmations in a forced move. The
+ * check has two stages, because an ordinary reading may be older than that expectation:
+ *
+ * 1. `passes` accepts any reading that lacks nothing, unless fingerprints have to be compared. It fails none.
+ * 2. Otherwise an `inspect` or `start` job takes a fresh reading, and `evaluate` decides. Only here may a source lack
+ * up
+ *    to `data.loss`. For a standby, see `isShortOf` in confirmations.ts.
  */
 import type { SiteId } from "../../base/ids.js";
 import {
@@ -49,7 +54,7 @@ export class PromotionCheck {
   resumedWithout: MissingLog | undefined;
   /** Why the source has failed the check. */
   behind: Behind | undefined;
-  /** The database has failed the check, but somebody else has made it writable. */
+  /** Somebody else has made the database writable, and it has failed the check or could not be checked. */
   isWronglyWritable = false;
 
   constructor(group: string, site: SiteId, wasDown: boolean) {

@@ -31,7 +31,8 @@ export class Upstream {
     if (reply === null || reply.primary === this.#site || reply.primary !== reply.data?.source?.site)
       return null;
     // A deposed leader may name a source that this host has since replaced.
-    return Math.max(reply.over + 1, reply.coming ?? 0) >= own ? reply.primary : null;
+    const newestEpoch = Math.max(reply.over + 1, reply.coming ?? 0);
+    return newestEpoch >= own ? reply.primary : null;
   }
 
   isFollowing(site: SiteId, monoMs: number): boolean {

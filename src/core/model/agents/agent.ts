@@ -129,7 +129,10 @@ export interface AgentGroupReply {
   readonly over: Epoch;
   /** The granted request: the lease counts from when its timer was started. Null: none. */
   readonly renewed: number | null;
-  /** The holder may let traffic in: the plan is past its promotion. What is open already stays open without it. */
+  /**
+   * The plan is past its promotion, so the holder may let traffic in, and resume its database without an order. What is
+   * open already stays open without it.
+   */
   readonly serve: boolean;
   /** The epoch of a plan under way to the agent's site: it can be persisted before it is needed. Null: none. */
   readonly coming: Epoch | null;

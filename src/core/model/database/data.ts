@@ -17,7 +17,7 @@ export const DATA_TARGET = "database state";
 export const REJOIN_WAITS = "rejoin_waits";
 /** The code of the primary's fault while another server streams under a standby's name. */
 export const STANDBY_IMPOSTOR = "standby_impostor";
-/** A rejoin discards up to this many transactions without asking. */
+/** A rejoin saves and discards up to this many transactions without asking. Only `DataSource.covers` raises it. */
 export const DISCARD_MAX = 10;
 /** How long a host may take to stop its database after the lease has ended. Unit: ms. */
 export const DATA_STOP_MS = 250;
@@ -166,7 +166,7 @@ export interface DataSource {
   readonly synced: readonly SiteId[];
   /**
    * The sites that a switch without loss has left behind, until they are synced again. Whatever only they have was
-   * still waiting for its commit, so no client relies on it. Absent: none.
+   * still waiting for its commit, unless its client had asked not to wait for a standby. Absent: none.
    */
   readonly covers?: readonly SiteId[];
   /** The token of the request that wrote this record; 0 after a restore, until the source is writable again. */
@@ -277,7 +277,7 @@ export interface DataReply {
   /** `loss: none`. */
   readonly isSynchronous: boolean;
   readonly isStrict?: boolean;
-  /** A plan is taking the ticket elsewhere, so a stopped database must stay stopped. */
+  /** A plan is moving the ticket away, so a stopped database stays stopped. (A wire name, unrelated to `leave`.) */
   readonly isLeaving: boolean;
   readonly isOnHold: boolean;
   readonly source?: DataSource;

@@ -58,7 +58,7 @@ export function describeChoices(group: string, site: string): string {
 /** Why a rejoin is waiting, and the ways out. The path comes last, because a long text is cut. */
 export function describeWaiting({ transactions, keptIn }: Diverged, group: string, site: string): string {
   const what = transactions === null ? "writes that cannot be counted" : `${transactions} transactions`;
-  return `only this site has ${what}, possibly acknowledged: ${describeChoices(group, site)} (they are kept in ${keptIn})`;
+  return `only this site has ${what}, possibly acknowledged: ${describeChoices(group, site)} (they are in ${keptIn})`;
 }
 
 export function describeNoSync(why: string): string {

@@ -63,16 +63,17 @@ async function prepare(
   }
   if (!hasData || keep !== undefined) return startEmpty(server, keep, signal);
 
-  const isKept =
+  const isSetAside =
     (await hasOld(server)) ||
     (await hasRoom(server.path(), MARGIN * Math.max(bytes, await ownBytes(server, signal))));
-  if (!isKept) {
+  if (!isSetAside) {
     await requireSpace(server, bytes, signal);
     const watch = watcher(server, source, bytes, (sizes) => report(`trying the copy: ${sizes}`), signal);
     await dialect.readAll?.(server, from, watch);
   }
-  if (!dialect.copiesInPlace) await startEmpty(server, isKept ? () => moveAside(server) : undefined, signal);
-  else if (isKept) await copyAside(server, signal);
+  if (!dialect.copiesInPlace)
+    await startEmpty(server, isSetAside ? () => moveAside(server) : undefined, signal);
+  else if (isSetAside) await copyAside(server, signal);
 }
 
 async function erase(server: Server, signal: AbortSignal): Promise<void> {

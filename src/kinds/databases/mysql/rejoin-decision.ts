@@ -38,11 +38,19 @@ export interface RejoinDecision {
    * - `stay`, `follow`: its data is left as it is.
    * - `forget`: the surplus loses its GTIDs, if the log proves that it changed no data.
    * - `copy`: its data is erased without consent, because the source has all of it.
-   * - `flashback`, `discard`: the surplus is saved, and needs consent beyond `DISCARD_MAX`. Then it is undone, or the
+   * - `flashback`, `save log and copy`: the surplus is saved, and needs consent beyond `DISCARD_MAX`. Then it is
+   * undone, or the
    *   data is erased for a copy. A flashback that fails also ends in a copy.
-   * - `replace`: after consent, the whole directory is kept, and a copy takes its place.
+   * - `keep and copy`: after consent, the whole directory is kept, and a copy takes its place.
    */
-  readonly action: "stay" | "follow" | "forget" | "copy" | "flashback" | "discard" | "replace";
+  readonly action:
+    | "stay"
+    | "follow"
+    | "forget"
+    | "copy"
+    | "flashback"
+    | "save log and copy"
+    | "keep and copy";
   /** Completes a sentence whose subject is the server. */
   readonly reason: string;
 }
@@ -52,16 +60,16 @@ export function decideRejoin(facts: RejoinFacts): RejoinDecision {
     case "absent":
       return { action: "copy", reason: "has no whole database" };
     case "unstartable":
-      return { action: "replace", reason: "does not start (see its error log)" };
+      return { action: "keep and copy", reason: "does not start (see its error log)" };
     case "following":
       return { action: "stay", reason: "follows the source already" };
     case "compared":
       break;
   }
   if (facts.hasReusedGtids === true)
-    return { action: "replace", reason: "has GTIDs that stand for other rows" };
+    return { action: "keep and copy", reason: "has GTIDs that stand for other rows" };
   if (facts.hasReusedGtids === "unknown")
-    return { action: "replace", reason: "lacks the binary log that would rule out a restore" };
+    return { action: "keep and copy", reason: "lacks the binary log that would rule out a restore" };
 
   const isRelated = !facts.hasGap && (facts.isComparable || (facts.isBlank && facts.pointsAtSource));
   if (!isRelated) {
@@ -69,7 +77,7 @@ export function decideRejoin(facts: RejoinFacts): RejoinDecision {
     const isOlderCopy = facts.isAccountedFor && !facts.isBlank && facts.surplus === "none";
     return isOlderCopy && !facts.isWaiting
       ? { action: "copy", reason: "is an older copy of the source" }
-      : { action: "replace", reason: "cannot be compared with the source" };
+      : { action: "keep and copy", reason: "cannot be compared with the source" };
   }
 
   switch (facts.surplus) {
@@ -77,17 +85,18 @@ export function decideRejoin(facts: RejoinFacts): RejoinDecision {
       if (facts.refusal === "purged")
         return { action: "copy", reason: "needs log that the source has purged" };
       if (facts.refusal === "diverged")
-        return { action: "replace", reason: "has a GTID that the source never logged" };
+        return { action: "keep and copy", reason: "has a GTID that the source never logged" };
       return { action: "follow", reason: "has nothing that the source lacks" };
     case "unexamined":
       return { action: "forget", reason: "has transactions that may be harmless" };
     case "purged":
-      return { action: "replace", reason: "has purged transactions that only it had" };
+      return { action: "keep and copy", reason: "has purged transactions that only it had" };
     case "logged":
       // The source may have been restored from a dump, so equal GTIDs no longer mean equal rows.
-      if (facts.isSourceRestored) return { action: "discard", reason: "is ahead of a restored source" };
+      if (facts.isSourceRestored)
+        return { action: "save log and copy", reason: "is ahead of a restored source" };
       return {
-        action: facts.hasFlashback ? "flashback" : "discard",
+        action: facts.hasFlashback ? "flashback" : "save log and copy",
         reason: "has transactions that the source lacks",
       };
   }

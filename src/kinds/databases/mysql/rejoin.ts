@@ -143,7 +143,8 @@ export class Rejoining {
     const [server, signal] = [this.#server, this.#signal];
     const { action, reason } = decideRejoin(found);
     if (action === "stay") return "";
-    if (found.server !== "compared") return action === "copy" ? this.#copy() : this.#replace(null, reason);
+    if (found.server !== "compared")
+      return action === "copy" ? this.#copy() : this.#keepAndCopy(null, reason);
     if (action === "follow") {
       const outcome = await this.#follow(found.isPaused);
       return outcome === "following" ? "" : this.#act({ ...found, refusal: outcome });
@@ -155,7 +156,7 @@ export class Rejoining {
     }
     if (found.refusal === "none") await stopReplica(server, true, signal);
     if (action === "copy") return this.#copy();
-    if (action === "replace") return this.#replace(found.executed, reason);
+    if (action === "keep and copy") return this.#keepAndCopy(found.executed, reason);
     await this.#keepSurplus(found);
     return action === "flashback" ? this.#flashBack(found) : this.#copy();
   }
@@ -196,7 +197,7 @@ export class Rejoining {
   }
 
   /** Nothing can be counted, so the whole directory is kept. `executed` is null if the server does not start. */
-  async #replace(executed: string | null, reason: string): Promise<string> {
+  async #keepAndCopy(executed: string | null, reason: string): Promise<string> {
     const [server, kept] = [this.#server, this.#kept];
     const { ino, birthtimeMs } = await stat(server.path("mysql"));
     const found = { id: idOf(executed ?? this.#job.epoch, ino, birthtimeMs), transactions: null };

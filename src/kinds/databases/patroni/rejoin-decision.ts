@@ -14,12 +14,13 @@ export interface RejoinFacts {
 
 export type RejoinDecision =
   | { readonly kind: "follow" | "take" }
-  | { readonly kind: "take-with-consent"; readonly id: string }
+  /** Any other consent is asked for later, by the plain rejoin. */
+  | { readonly kind: "take-after-consent"; readonly id: string }
   | { readonly kind: "yield"; readonly reason: string };
 
 export function decideRejoin({ way, uncountedId, peerAhead }: RejoinFacts): RejoinDecision {
   // Writes that its log no longer shows may be only in its memory, so it keeps running until an operator decides.
-  if (uncountedId !== null) return { kind: "take-with-consent", id: uncountedId };
+  if (uncountedId !== null) return { kind: "take-after-consent", id: uncountedId };
   if (way === "follow") return { kind: "follow" };
   // The site's first rejoin makes every member a standby, so the member with most log is counted first.
   if (peerAhead !== null)

@@ -61,7 +61,7 @@ export async function rejoin(
     const kept = new Kept(member.place);
     const decision = decideRejoin(await gather(member, survey, dynamic, source, signal));
     if (decision.kind === "yield") throw new DatabaseError(decision.reason);
-    if (decision.kind === "take-with-consent")
+    if (decision.kind === "take-after-consent")
       await kept.requireConsent({ id: decision.id, transactions: null, keptIn: member.config.data }, job);
     if (decision.kind === "follow") {
       if ((await kept.last())?.isWaiting) await kept.record(null);

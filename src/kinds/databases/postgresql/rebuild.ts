@@ -78,7 +78,7 @@ export class Rebuild {
     // Such a tablespace would pass for one of this site's own files, and be put back as it was.
     if (this.#isAnyInside(await ownTablespaces(server))) return "a tablespace is inside the data directory";
     this.#report("rewinding");
-    await this.#awaitRelease();
+    await this.#letHoldEnd();
     // pg_rewind takes the source's timeline from its last checkpoint.
     if (!(await session.holds(`timeline_id = ${timeline} FROM pg_control_checkpoint()`, signal)))
       await session.runSlow("CHECKPOINT", signal);
@@ -181,8 +181,9 @@ export class Rebuild {
       const settings = isConfigured ? {} : await this.#ownAddress();
       const versionFile = (await server.text("PG_VERSION")) ?? "";
       await this.#mark();
-      const isWorthKeeping = keep === null && contents !== "empty";
-      await (isWorthKeeping ? setDataAside(server, versionFile) : eraseData(server));
+      // Old data that `keep` has not archived is set aside until the copy follows.
+      const isSetAside = keep === null && contents !== "empty";
+      await (isSetAside ? setDataAside(server, versionFile) : eraseData(server));
       await this.#stage.moveIntoPlace();
       await this.#ownFiles.protectKeys();
       await this.#finish(settings);
@@ -206,7 +207,7 @@ export class Rebuild {
 
   async #makeRoom(): Promise<void> {
     const [server, signal] = [this.#server, this.#signal];
-    await this.#awaitRelease();
+    await this.#letHoldEnd();
     await this.#stage.runTrial();
     await server.halt(0, signal);
     await this.#mark();
@@ -217,7 +218,7 @@ export class Rebuild {
   /** Falls back to pg_basebackup: the user's backup may be out of reach or useless, as after the loss of a site. */
   async #fetch(plan: CopyPlan): Promise<string | null> {
     const [server, signal] = [this.#server, this.#signal];
-    await this.#awaitRelease();
+    await this.#letHoldEnd();
     let failure: string | null = null;
     if (server.config.copy !== undefined) {
       try {
@@ -235,8 +236,8 @@ export class Rebuild {
     return failure;
   }
 
-  /** Waits until a new primary has released its commits, which it cannot do during the checkpoint that we cause. */
-  async #awaitRelease(): Promise<void> {
+  /** Gives a new primary up to 2 s to stop holding its commits, which it cannot do during a rewind's checkpoint. */
+  async #letHoldEnd(): Promise<void> {
     await poll(
       () =>
         this.#source.session.holds(`current_setting('synchronous_standby_names') <> '${HOLD}'`, this.#signal),

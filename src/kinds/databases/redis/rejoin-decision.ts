@@ -24,7 +24,7 @@ interface Running {
 interface Detached {
   readonly round: "detached";
   /** The replication offsets prove that the source has all its writes. */
-  readonly isCovered: boolean;
+  readonly sourceHasAll: boolean;
   readonly isEmpty: boolean;
   /** The source's agent has promoted the process that answers there, so its markers describe its data. */
   readonly isSourceMarked: boolean;
@@ -67,7 +67,7 @@ export function decideRejoin(facts: RejoinFacts): RejoinDecision {
       if (facts.isAttached) return { kind: "follow", why: `it already replicates from site ${from}` };
       return { kind: "detach", why: "its data has to be compared" };
     case "detached":
-      if (facts.isCovered) return { kind: "follow", why: `site ${from} has all its writes` };
+      if (facts.sourceHasAll) return { kind: "follow", why: `site ${from} has all its writes` };
       if (facts.isEmpty) return { kind: "keep_snapshot_and_follow", why: "it is empty" };
       if (!facts.isSourceMarked)
         return { kind: "refuse", why: `the agent at site ${from} has not taken charge of its server yet` };

@@ -100,7 +100,7 @@ export class Rejoining {
       round: "detached",
       from: this.#job.from,
       isSourcePrimary: theirInfo.isPrimary,
-      isCovered: covers(theirInfo, info),
+      sourceHasAll: covers(theirInfo, info),
       isEmpty: isEmpty(info, marker),
       isSourceMarked: theirs?.branch.startsWith(theirInfo.run) === true,
     } as const;
