@@ -86,6 +86,8 @@ export class HostedDatabase {
   #hasLeft = false;
   /** When each recent line was logged. */
   readonly #logged = new Map<string, number>();
+  /** The name of the last job, if it succeeded. */
+  #succeeded: string | null = null;
 
   constructor(config: AgentConfig, group: string, database: Database, log: Pick<Log, "info" | "warn">) {
     this.database = database;
@@ -165,6 +167,9 @@ export class HostedDatabase {
     const either = AbortSignal.any([signal, this.#stopping.signal]);
     const result = this.#lastJob.then(async () => {
       const name = describeJob(job);
+      // A job that has succeeded is news again once another has run, even one that fails.
+      const succeeded = this.#succeeded;
+      if (succeeded !== null && succeeded !== name) this.#forgetLines((line) => line.startsWith(succeeded));
       this.#tell("info", `${name} begins`);
       const { history, ...outcome } = await this.#carryOut(job, either);
       if (outcome.kind === "done") this.#tell("info", `${name} is done: ${outcome.message}`);
@@ -175,8 +180,8 @@ export class HostedDatabase {
           detail: outcome.detail,
         });
       // After a success, whatever another job does is news again.
-      if (outcome.kind === "done")
-        for (const line of this.#logged.keys()) if (!line.startsWith(name)) this.#logged.delete(line);
+      if (outcome.kind === "done") this.#forgetLines((line) => !line.startsWith(name));
+      this.#succeeded = outcome.kind === "done" ? name : null;
       const facts = await this.#read();
       this.#jobsEnded += 1;
       return { outcome, facts: { ...facts, ...(history && { history }) } };
@@ -232,6 +237,10 @@ export class HostedDatabase {
       throw thrown;
     });
     return this.#marking;
+  }
+
+  #forgetLines(isNewsAgain: (line: string) => boolean): void {
+    for (const line of this.#logged.keys()) if (isNewsAgain(line)) this.#logged.delete(line);
   }
 
   #tell(level: "info" | "warn", line: string, fields: object = {}): void {

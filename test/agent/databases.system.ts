@@ -159,6 +159,22 @@ test(
   },
 );
 
+test(
+  "the stop after each failed promotion is logged, however soon it follows the last",
+  options,
+  async (t) => {
+    const { open, lines } = stage(t, {
+      run: async ({ kind }) => (kind === "stop" ? done("") : failed("data_job_failed", "no space", true)),
+    });
+    const hosted = open();
+    for (const _ of [1, 2]) {
+      await hosted.run({ kind: "promote", holdCommits: true }, NEVER);
+      await hosted.run({ kind: "stop", graceMs: 0 }, NEVER);
+    }
+    assert.equal(lines.filter((line) => line.endsWith("stop begins")).length, 2);
+  },
+);
+
 test("a handover cancels a long rejoin, and waits for its end", options, async (t) => {
   const seen: string[] = [];
   const { open } = stage(t, {
