@@ -66,19 +66,16 @@ export function watchLeave(world: World, hosts: Hosts): void {
   };
 
   const letGo = new Map<Host, Set<string>>();
-  const onEffect = (host: Host, effect: AgentEffect): void => {
+  const onEffect = (host: Host, effect: AgentEffect, step: readonly AgentEffect[]): void => {
     const group = effect.kind === "hook" ? effect.hook.group : "group" in effect ? effect.group : null;
     if (group === null) return;
     if (effect.kind !== "leave") {
       // A primary's departure includes checking, promoting and releasing its database.
       const isForDatabase = effect.kind === "data_job" || effect.kind === "data_deadline";
       const record = host.departures.records.get(group);
-      if (
-        effect.kind === "data_job" &&
-        effect.job.kind === "release" &&
-        letGo.get(host)?.has(group) &&
-        !record
-      )
+      const isLeaving =
+        letGo.get(host)?.has(group) || step.some((one) => one.kind === "leave" && one.group === group);
+      if (effect.kind === "data_job" && effect.job.kind === "release" && isLeaving && record === undefined)
         throw new Violation(
           ORDER,
           `${host.agent} releases its database before it has recorded its departure`,
@@ -101,6 +98,6 @@ export function watchLeave(world: World, hosts: Hosts): void {
     if (input.kind === "restored") letGo.delete(host);
     for (const { group, isDone } of host.departures.records.values())
       if (isDone) hasLeft.add(`${group} ${host.agent}`);
-    for (const effect of effects) onEffect(host, effect);
+    for (const effect of effects) onEffect(host, effect, effects);
   };
 }

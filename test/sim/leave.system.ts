@@ -287,6 +287,7 @@ scenario("L3: a database that crashes while its departure keeps failing is promo
   departures.isFailing = true;
   scene.insist(request(scene));
   scene.until("the database is released", () => scene.jobs("a").isReleased);
+  scene.world.run(500);
   scene.at("a").kill();
   if (!scene.world.runUntil(() => scene.at("a").state === "primary", 10 * LEASE_MS))
     throw new Violation("S4 LeaveLeavesNoGap", "the database stays down");

@@ -122,7 +122,10 @@ async function reportedLoss(
   };
   const loss = status.groups[0]?.group.plan.loss;
   const told = records.flatMap(({ message, detail }) => [message, ...detail]).join("\n");
-  if (loss !== undefined)
-    assert.ok(told.includes(describeLoss(loss)), `the history lacks "${describeLoss(loss)}"`);
+  if (loss === undefined) return undefined;
+  // A rejoin that finds nothing corrects `status`, but adds no line to the history.
+  const { setAside, ...estimate } = loss;
+  const expected = describeLoss(setAside?.transactions === 0 ? estimate : loss);
+  assert.ok(told.includes(expected), `the history lacks "${expected}"`);
   return loss;
 }
