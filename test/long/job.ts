@@ -4,11 +4,12 @@
  * How much of the machine a job takes.
  *
  * - `cluster`: half of it
+ * - `large cluster`: all of it, apart from what proofs take
  * - `component`: a quarter, because it mostly waits for one server
  * - `proof`: what the others leave, at the lowest priority; its verdict does not depend on a real clock
  * - `benchmark`: all of it
  */
-export type Load = "cluster" | "component" | "proof" | "benchmark";
+export type Load = "cluster" | "large cluster" | "component" | "proof" | "benchmark";
 
 export interface Job {
   /** Unique in a run: a test file's path, or the stage and a word. */

@@ -9,6 +9,7 @@ import type { Attempt } from "./record.js";
 /** A job that takes longer hangs. A proof may get hardly any CPU for a long time, so its real limit is CPU time. */
 const MINUTES_MAX: Readonly<Record<Load, number>> = {
   cluster: 30,
+  "large cluster": 30,
   component: 30,
   proof: 240,
   benchmark: 240,

@@ -30,13 +30,18 @@ test("two clusters and a proof run at once", async () => {
 });
 
 test("every job is played once, never beside two clusters unless it is a proof, and a benchmark alone", async () => {
-  const loads = fc.array(fc.constantFrom<Load>("cluster", "component", "proof", "benchmark"));
+  const loads = fc.array(
+    fc.constantFrom<Load>("cluster", "large cluster", "component", "proof", "benchmark"),
+  );
   const property = fc.asyncProperty(loads, fc.func(fc.integer({ min: 1, max: 4 })), async (all, turns) => {
     const seen = await mixes(all, turns);
     assert.deepEqual(seen.map((mix) => mix.at(-1)).sort(), all.toSorted());
     for (const mix of seen) {
       const count = (load: Load) => mix.filter((one) => one === load).length;
-      assert.ok(2 * count("cluster") + count("component") <= 4 && count("proof") <= 2, mix.join());
+      assert.ok(
+        4 * count("large cluster") + 2 * count("cluster") + count("component") <= 4 && count("proof") <= 2,
+        mix.join(),
+      );
       assert.ok(count("benchmark") === 0 || mix.length === 1, mix.join());
     }
   });

@@ -2,7 +2,13 @@
 import type { Load, Order } from "./job.js";
 
 /** Quarters of the machine. Proofs take only what is left over. */
-const SHARE: Readonly<Record<Load, number>> = { cluster: 2, component: 1, proof: 0, benchmark: 4 };
+const SHARE: Readonly<Record<Load, number>> = {
+  cluster: 2,
+  "large cluster": 4,
+  component: 1,
+  proof: 0,
+  benchmark: 4,
+};
 const CAPACITY = 4;
 
 /** Plays the orders, each kind of load in the given order. Starts nothing more once `signal` is aborted. */
@@ -18,7 +24,7 @@ export async function schedule(
     const loads = [...running.keys()].map(({ job }) => job.load);
     const used = loads.reduce((sum, load) => sum + SHARE[load], 0);
     // Only the first in line may start, so that a stream of small jobs cannot starve a large one.
-    const timed = waiting.find(({ job }) => job.load === "cluster" || job.load === "component");
+    const timed = waiting.find(({ job }) => job.load !== "proof" && job.load !== "benchmark");
     if (timed !== undefined && used + SHARE[timed.job.load] <= CAPACITY) return timed;
     const proofsAtOnce = timed === undefined ? 2 : 1;
     const proof = waiting.find(({ job }) => job.load === "proof");

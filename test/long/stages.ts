@@ -35,6 +35,9 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
   ["sim/", "simulated"],
 ];
 
+/** One such cluster keeps both cores busy, so its leases would lapse beside another. */
+const LARGE_CLUSTERS: readonly string[] = ["e2e/databases/patroni-members.slow.ts"];
+
 /** What must surround the tests of a stage. */
 const WRAPPERS: Readonly<Record<string, string>> = {
   compose: ".ci/containers/with-podman",
@@ -63,10 +66,11 @@ function testJob(file: string, stage: string): Job {
   const wrapper = WRAPPERS[stage];
   const name = `test/${file}`;
   const isCluster = /^(e2e|upgrade|fuzz)\//.test(file) && tier !== undefined;
+  const clusterLoad = LARGE_CLUSTERS.includes(file) ? "large cluster" : "cluster";
   return {
     name,
     stage,
-    load: /^(sim|core)\//.test(file) ? "proof" : isCluster ? "cluster" : "component",
+    load: /^(sim|core)\//.test(file) ? "proof" : isCluster ? clusterLoad : "component",
     command: [
       ...(wrapper === undefined ? [] : [wrapper]),
       ...["node", "dist/test/run.js", ...(tier === undefined ? [] : [`--${tier}`]), name],
