@@ -78,7 +78,7 @@ export async function startedAt(
   return Number((await session.column(query, signal))[0]);
 }
 
-/** The id of the file that the server writes. Without a header, `~` and the server's start stand in for its time. */
+/** The id of the current binary log. If its header is unreadable, the id has `~` and the server's start time. */
 export async function currentId(server: Server, session: Session, logFile: string): Promise<string | null> {
   const id = await fileId(logFile);
   if (id !== null || logFile === "") return id;
