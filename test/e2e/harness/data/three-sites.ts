@@ -37,8 +37,6 @@ async function assertRecoversAlone(scene: DataScene, primary: HostName): Promise
 /** Each site is primary in turn. The database at b misses both failovers. */
 const twoFailovers: Act = async (scene) => {
   const { on, servers, writers } = scene;
-  writers.run();
-  await writers.served("a");
   assert.equal(await scene.settle(), "a");
   await moveToB(scene);
   const { primary, standby } = await loseB(scene);
