@@ -4,7 +4,7 @@ import { backUp } from "../../sim/faults/data.js";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { DataScene, LOSS } from "./data-fixture.js";
-import { LEASE_MS, STRAY_MS, scenario } from "./failsafe-fixture.js";
+import { LEASE_MS, STRAY_MS, scenario, withLease } from "./failsafe-fixture.js";
 
 const RESUME = { kind: "resume", group: "shop", by: "ann" } as const;
 const ACCEPT = { kind: "rejoin", group: "shop", site: siteId("a"), acceptRestore: true, by: "ann" } as const;
@@ -80,6 +80,28 @@ scenario("C8: an older copy that starts before the standby's report arrives stil
   const last = scene.at("b").log.at(-1);
   restore();
   scene.world.run(400);
+  lift();
+  staysReadOnly(scene);
+  scene.insist(RESUME);
+  scene.settlesAt("b");
+  assert.ok(scene.at("a").has(last));
+});
+
+scenario("C8: restarted witnesses wait for the standby's report before an older copy resumes", (seed) => {
+  const leaseMs = 4000;
+  const scene = new DataScene(seed, "none", {}, withLease(leaseMs)).settlesAt("a");
+  scene.until("the log names the standby", () => scene.group()?.reached?.followers.length === 1);
+  scene.world.outside.whileStopped = () => null;
+  scene.hold();
+  const restore = snapshot(scene, "a", true);
+  scene.world.run(300);
+  const last = scene.at("b").log.at(-1);
+  const lift = scene.cut("site b", "site a", "w-a", "w-b", "w-c");
+  const start = scene.stopWitnesses();
+  restore();
+  start();
+  // Long enough for the primary to get a lease, but the witnesses wait for two.
+  scene.world.run(1.75 * leaseMs);
   lift();
   staysReadOnly(scene);
   scene.insist(RESUME);

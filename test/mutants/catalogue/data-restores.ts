@@ -29,7 +29,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "Z27",
     "C8: a restarted leader does not wait for the standby's report",
     BACK,
-    "gives way",
+    "wait for the standby's report",
     health("database/expected", "others.some(isAwaited)", "false"),
   ),
   bug(
