@@ -53,7 +53,12 @@ test("a pause of reconnects lasts as long as the agent does", { skip, timeout: 3
   const interval = (): Promise<string> => b.sql("SHOW wal_retrieve_retry_interval");
   await a.lead();
   await b.join(a);
-  await b.sql("ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'");
+  // The join's last reading may still be ending a pause, in the file that ALTER SYSTEM writes.
+  await b.eventually("keeps the user's interval", async () => {
+    await b.sql("ALTER SYSTEM SET wal_retrieve_retry_interval = '2s'");
+    await sleep(2000);
+    return readFileSync(`${b.data}/postgresql.auto.conf`, "utf8").includes("'2s'");
+  });
   await a.must({ kind: "stop", graceMs: 0 });
   await b.eventually("has stopped reconnecting", async () => {
     await b.database.read();
