@@ -276,6 +276,24 @@ scenario("C8: a restarted server that does not answer leaves its standby fit, bu
   assert.match(reportOf(scene).data?.sites[1]?.unfit ?? "", /could not read its position/);
 });
 
+scenario(
+  "C5: the downtime of a source that is slow to answer as it resumes does not count as writing",
+  (seed) => {
+    const scene = new DataScene(seed, LOSS).settlesAt("a");
+    scene.world.outside.whileStopped = () => null;
+    scene.hold();
+    scene.at("a").shutDown();
+    scene.world.run(6000);
+    scene.at("a").start();
+    scene.until("it is promoted", () => scene.at("a").state === "primary");
+    scene.at("a").ailments.add("unreadable");
+    for (let ms = 0; ms < 400; ms += 20) {
+      scene.world.run(20);
+      assert.doesNotMatch(reportOf(scene).data?.sites[1]?.unfit ?? "", /could not read|lag is unknown/);
+    }
+  },
+);
+
 scenario("C8: no standby is rebuilt from a restored database that runs without its agent", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
   scene.hold();

@@ -21,7 +21,7 @@ export const DATA_REPORTS: readonly Mutant[] = [
     "the state forgets which findings were told",
     "S12 SetAsideToldOnce",
     "a few transactions",
-    stateMachine("database/loss-claims", "toldFindings: reported", "toldFindings"),
+    stateMachine("database/loss-claims", "toldFindings: reported", "toldFindings: group.toldFindings"),
   ),
   bug(
     "Z52",

@@ -163,7 +163,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "Z45",
     "C5: the time for which the source was stopped counts as unread",
     RECOVERS,
-    "an unanswered reading",
+    "slow to answer as it resumes",
     agent(
       "database/database",
       'if (role !== "primary") {',
