@@ -244,7 +244,10 @@ alone(
     await a.lead();
     await b.must(STOP);
     await b.join(a);
-    assert.match((await a.database.check(true))[0]?.message ?? "", /pg_drop_replication_slot\('mine'\)/);
+    // No slot counts as unused just after the server's start.
+    await until("the user's slot is reported", async () =>
+      /pg_drop_replication_slot\('mine'\)/.test((await a.database.check(true))[0]?.message ?? ""),
+    );
     assert.equal(b.pid, pid);
     assert.equal(await a.sql("SELECT active FROM pg_replication_slots WHERE slot_name = 'mine'"), "f");
     assert.match(readFileSync(`${a.data}/postgresql.auto.conf`, "utf8"), /# replaced.*walreceiver/);
