@@ -41,7 +41,7 @@ export function databaseStateDir({ dataDir }: AgentConfig, group: string): strin
 export async function openDatabases(config: AgentConfig): Promise<ReadonlyMap<string, Database>> {
   const { groups, site } = config;
   const opened = new Map<string, Database>();
-  for (const { group, database, addresses } of groups) {
+  for (const { group, database, addresses, intended = [] } of groups) {
     if (database === undefined) continue;
     // Other agents start sooner without the drivers.
     const { openDatabase } = await import("../kinds/databases/drivers.js");
@@ -50,6 +50,7 @@ export async function openDatabases(config: AgentConfig): Promise<ReadonlyMap<st
       site,
       stateDir: databaseStateDir(config, group),
       addresses: addresses.map(({ address }) => address),
+      intended,
       hasLease: hasTimeLeft(new DatabaseGuard(config, group).deadline.file),
     };
     opened.set(group, openDatabase(database, place));

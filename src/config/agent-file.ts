@@ -31,6 +31,7 @@ import {
   scalarText,
   siteName,
   TEXT,
+  text,
   timeLimit,
   witnessName,
   word,
@@ -261,6 +262,10 @@ const groupSchema = z.strictObject({
     oneOrMore(listedServiceSchema),
     "[Units of systemd](guides/services.md) that run only while the site is primary. They start in this order, and stop in reverse. A name alone stands for `{ unit: NAME }`.",
   ),
+  intended: optional(
+    oneOrMore(text("a difference as `status` quotes it")),
+    "Differences from the primary that you intend, as `status` quotes them: a login that this host's database refuses, or a port at which it would not listen. Each is then a caution, and the group can be [ready](reference/readiness.md).",
+  ),
   watch: optional(
     oneOrMore(watchSchema),
     "[Processes](guides/agents.md#watch-a-process) that must be running; otherwise the site counts as down. Each entry has exactly one of `pidFile`, `process`, `unit` and `container`.",
@@ -394,6 +399,7 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
     ...(watches.length === 0 ? {} : { watches }),
     ...(services.length === 0 ? {} : { services: services.map(buildService) }),
     ...(section.database && { database: buildDatabase(section.database) }),
+    ...(section.intended && { intended: section.intended }),
   };
 }
 

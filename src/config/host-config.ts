@@ -80,6 +80,8 @@ export interface GroupResources {
   /** In the order of their start; each also has a watch. Absent: none. */
   readonly services?: readonly ServiceConfig[];
   readonly database?: DatabaseConfig;
+  /** The differences from the primary that leave the group ready. Absent: none. */
+  readonly intended?: readonly string[];
 }
 
 /** The addresses that the agent itself adds and announces. The gate guards all of the group's. */

@@ -33,6 +33,8 @@ export interface DatabasePlace {
   readonly stateDir: string;
   /** The group's virtual addresses on this host. */
   readonly addresses: readonly string[];
+  /** The differences from the primary that the agent's file accepts. Absent: none. */
+  readonly intended?: readonly string[];
   /**
    * A shell condition, for any user: the time at which `stopCommand` will be run is still ahead. MySQL and Patroni test
    * it in the command that allows writes. PostgreSQL and Redis instead first mark the server as being promoted, so that

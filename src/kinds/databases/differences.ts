@@ -1,5 +1,6 @@
 /** Describes the differences between two servers in what replication does not carry. */
 import type { SiteId } from "../../core/base/ids.js";
+import { type HostFault, LOGIN_MISSING } from "../../core/model/status/readiness.js";
 import { oneLine } from "../../io/log/printable.js";
 
 const VALUE_MAX = 60;
@@ -11,6 +12,40 @@ export function listed(items: readonly string[]): string {
   const shown = items.filter((_, at) => at === 0 || items.slice(0, at + 1).join("; ").length <= LIST_MAX);
   const rest = items.length - shown.length;
   return `${oneLine(shown.join("; "), LIST_MAX)}${rest > 0 ? `; and ${rest} more` : ""}`;
+}
+
+/** A login that the primary admits, and this standby would refuse. */
+export interface MissingLogin {
+  /** The rule or account, as the `intended` key names it. It contains no secret. */
+  readonly name: string;
+  /** Why it would be refused, if this server has it too. */
+  readonly why?: string;
+}
+
+/** The fault for the logins that only `site` admits. Those that are `intended` are only a caution. */
+export function loginFaults(
+  missing: readonly MissingLogin[],
+  intended: readonly string[],
+  site: SiteId,
+  remedy: string,
+): HostFault[] {
+  const describe = (isIntended: boolean): string =>
+    listed(
+      missing
+        .filter(({ name }) => intended.includes(name) === isIntended)
+        .map(({ name, why }) => `\`${name}\`${why === undefined ? "" : ` (${why})`}`),
+    );
+  const [refused, accepted] = [describe(false), describe(true)];
+  const faults: HostFault[] = [];
+  if (refused !== "") {
+    const message = `only site ${site} admits ${refused}: ${remedy}, or list it under \`intended\` in this agent's file`;
+    faults.push({ code: LOGIN_MISSING, message, blocks: false });
+  }
+  if (accepted !== "") {
+    const message = `as intended, only site ${site} admits ${accepted}`;
+    faults.push({ code: "database_caution", message, blocks: false });
+  }
+  return faults;
 }
 
 /** The settings among `names` that both servers know, and that differ. None of them may be a secret. */

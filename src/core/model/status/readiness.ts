@@ -43,6 +43,16 @@ export function isCaution({ code }: Pick<Fault, "code">): boolean {
   return code === "database_caution";
 }
 
+/** The code of the fault that a standby's database would refuse a login that the primary admits. */
+export const LOGIN_MISSING = "login_missing";
+/** The code of the fault that a standby's server would not listen at the address that moves. */
+export const NOT_LISTENING = "not_listening";
+
+/** Whether an agent found that its host would refuse clients. That stops no switch, but makes the group not ready. */
+export function refusesClients({ code }: Pick<Fault, "code">): boolean {
+  return code === LOGIN_MISSING || code === NOT_LISTENING;
+}
+
 const ROUTE_FINDINGS = ["route_mismatch", "route_unreadable", "route_repeated", "route_contested"] as const;
 export type RouteFinding = (typeof ROUTE_FINDINGS)[number];
 
@@ -234,6 +244,8 @@ export const READINESS_CODES = {
     "a witness's disk is full, stalled or read-only, so that witness does not count towards the majority for a failover",
   standby_unseen: "without the primary's site, too few witnesses would see the standby up",
   standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
+  login_missing: "the standby's database would refuse a login that the primary's admits",
+  not_listening: "a server that runs at the standby would not listen at the address that moves",
   cold_standby:
     "a caution: the service runs only at the primary, so no check can show that it would start at the standby",
   promise_unheard:

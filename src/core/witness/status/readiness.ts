@@ -38,6 +38,7 @@ import {
   type Obstacle,
   PRIMARY_UNKNOWN,
   type Readiness,
+  refusesClients,
   stopsFailover,
 } from "../../model/status/readiness.js";
 import { isOutOfReach, lacksMeans } from "../../model/step.js";
@@ -224,7 +225,7 @@ function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle
 
 /** Whether the fault makes the group not ready although it stops no step, so that people hear of it. */
 function isFinding(fault: Pick<Fault, "code">): boolean {
-  return isRouteFinding(fault) || fault.code === "agent_refused";
+  return isRouteFinding(fault) || refusesClients(fault) || fault.code === "agent_refused";
 }
 
 function lasting(code: string, message: string): Found {
