@@ -27,10 +27,7 @@ export function registerDrill(program: Command, cli: Cli, user: string): void {
         .default(0, "until the TTL has passed"),
     )
     .addOption(
-      new Option(
-        "--wait-timeout <duration>",
-        "maximum wait for each move, and for the move back to be allowed",
-      )
+      new Option("--wait-timeout <duration>", "maximum wait for each move, and for each to be allowed")
         .argParser(parseDuration)
         .default(300_000, "5m"),
     );

@@ -11,9 +11,10 @@ import { listed } from "../../text/words.js";
 import { calledOffError } from "../exit-codes.js";
 import { followPlan, withWaiting } from "../follow/plan.js";
 import { askWhenReady } from "../follow/readiness.js";
+import { askDespite, refusalsAt, reportOn, warnUnlessServed } from "../follow/refused-clients.js";
 import { printAccepted } from "../render/accepted.js";
 import { silentAgents } from "../render/agents.js";
-import { askRequest } from "../request/ask.js";
+import { askRequest, withClient } from "../request/ask.js";
 import { confirmed } from "../request/confirm.js";
 import {
   groupArgument,
@@ -25,6 +26,9 @@ import {
 import { askWrite } from "../request/write.js";
 
 type Switchover = Extract<WriteRequest, { readonly kind: "switchover" }>;
+
+/** Maximum wait for the readiness, which must not hold up an urgent move. Unit: ms. */
+const LOOK_MS = 2000;
 
 interface SwitchoverOptions extends WaitOptions {
   readonly to: string;
@@ -66,11 +70,28 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
       ...(primaryDown === true ? { primaryDown } : {}),
     } as const;
     if (primaryOff === true) return switchWithPrimaryOff({ ...request, primaryOff }, options, cli);
+    if (options.wait || process.stdin.isTTY) await warnBeforehand(request, options, cli);
     const deadline = Deadline.in(options.waitTimeout);
     const accepted = await askWhenReady(request, options, deadline, cli);
     const waitTimeout = deadline.leftMs;
-    await followPlan({ group, what: "switchover", to }, accepted, { ...options, waitTimeout }, cli);
+    const plan = await followPlan(
+      { group, what: "switchover", to },
+      accepted,
+      { ...options, waitTimeout },
+      cli,
+    );
+    if (plan !== null)
+      await withClient(options, ignore, (client) => warnUnlessServed(client, plan, deadline.leftMs, cli));
   });
+}
+
+/** The switchover's own request reports witnesses that do not answer. */
+const ignore = (): void => {};
+
+async function warnBeforehand({ group, to }: Switchover, options: WaitOptions, cli: Cli): Promise<void> {
+  const timeout = Math.min(options.timeout, LOOK_MS);
+  const report = await withClient({ ...options, timeout }, ignore, (client) => reportOn(client, group));
+  await askDespite(refusalsAt(to, report?.readiness), options.json, cli);
 }
 
 /**
@@ -89,8 +110,9 @@ async function switchWithPrimaryOff(request: Switchover, options: WaitOptions, c
   // The cluster refuses an unknown group, with the names of the others.
   if (stateIn(before) !== undefined) await vouch(before, group, options, cli);
   const accepted = await askWrite(request, options, cli);
-  const follow = (epoch: typeof accepted.epoch, what: string): Promise<void> =>
-    followPlan({ group, what, to }, { ...accepted, epoch }, { ...options, wait: true }, cli);
+  const follow = async (epoch: typeof accepted.epoch, what: string): Promise<void> => {
+    await followPlan({ group, what, to }, { ...accepted, epoch }, { ...options, wait: true }, cli);
+  };
   if (accepted.epoch !== null) return follow(accepted.epoch, "switchover");
   // No plan was started. One that was waiting may have ended already.
   const { plan = null, mode } = stateIn(await look()) ?? {};

@@ -1,5 +1,6 @@
 /** The steps of `enable`: change the mode in the stored configuration, try that, confirm, and wait for the primary. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { isMap } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import { isUnheard } from "../../core/health/health.js";
@@ -12,6 +13,7 @@ import { setOf } from "../../core/model/together.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
 import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { renderTrial } from "../render/config-change.js";
 import { type EnabledMode, renderEnabled, renderEnabling } from "../render/enable.js";
@@ -20,6 +22,7 @@ import { confirmed } from "../request/confirm.js";
 import { type ApplyOptions, refusalError, requireAnswer, requireValid } from "./apply.js";
 import { settingsOf } from "./documents.js";
 import { editedConfig } from "./edit.js";
+import { witnessesOutOfReach } from "./verify-probe.js";
 
 export interface EnableOptions extends ApplyOptions {
   readonly approve: boolean;
@@ -61,8 +64,18 @@ async function changeMode(
   cli: Cli,
 ): Promise<ConfigTrial> {
   const { by, reason = "pointsman enable", despiteTrial, allowInterruption, json } = options;
+  const outOfReach = new Map<string, readonly string[]>();
+  for (const group of groups) {
+    const witnesses = await witnessesOutOfReach(client, group, by);
+    if (witnesses.length > 0) outOfReach.set(group.id, witnesses);
+  }
   const edited = await editedConfig(client, (yaml) => {
     for (const { id } of groups) yaml.setIn(["groups", id, "mode"], mode);
+    for (const id of outOfReach.keys()) {
+      const section = yaml.getIn(["groups", id, "verify"]);
+      const hasMore = isMap(section) && section.items.length > 1;
+      yaml.deleteIn(["groups", id, "verify", ...(hasMore ? ["probe"] : [])]);
+    }
   });
   const request = { ...edited, by, reason, despiteTrial, allowInterruption };
   const trial = await client.tryConfig(request);
@@ -81,6 +94,10 @@ async function changeMode(
       );
   for (const group of groups) refuseWithoutAgents(group, status);
   if (!json) cli.out(renderEnabling(groups, status.groups, mode, trial, cli.paint));
+  for (const [id, witnesses] of outOfReach)
+    cli.note(
+      `${listed(witnesses)} cannot reach the address of ${id}, so its \`verify.probe\` is removed: a move that serves nobody there is reported, but not rolled back.`,
+    );
   if (options.dryRun) return trial;
   if (!options.yes && !(await confirmed("Enable it? [y/N] "))) throw calledOffError("nothing was changed");
   await client.applyConfig(request);

@@ -16,6 +16,7 @@ import { PART_CHECKS } from "../../core/model/status/clients.js";
 import { fitnessAt } from "../../core/model/status/diagnose.js";
 import { DRILL_REASON } from "../../core/model/status/legacy-text.js";
 import { describeOutage } from "../../core/model/status/move-outage.js";
+import type { Obstacle, Readiness } from "../../core/model/status/readiness.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -30,6 +31,7 @@ import {
 } from "../render/drill.js";
 import type { ChangeOptions } from "../request/options.js";
 import { outageSince } from "./client-outage.js";
+import { askDespite, refusalsAt, reportOn } from "./refused-clients.js";
 
 export interface DrillOptions extends ChangeOptions {
   readonly to?: string;
@@ -54,6 +56,8 @@ interface Start {
   readonly cacheMs: number;
   /** Undefined: the group has no client check. */
   readonly clients: GroupReport["clients"];
+  /** The known reasons why the other site would refuse clients. */
+  readonly refusals: readonly Obstacle[];
 }
 /** Except during a plain wait, each preview tests write access, which counts against a provider's rate limit. */
 const FRESH_CHECK_EVERY_MS = 5000;
@@ -65,14 +69,39 @@ export async function runDrill(
   options: DrillOptions,
   cli: Cli,
 ): Promise<DrillResult> {
+  await awaitStandby(client, group, options, cli);
   const patience = Deadline.in(options.patience);
   for (;;) {
     const start = await checkStart(client, group, options.to).catch((error: unknown) => {
       if (error instanceof AdminError && error.kind === "unreachable" && patience.leftMs > 0) return null;
       throw error;
     });
-    if (start !== null) return new Drill(client, start, options, cli).run();
+    if (start !== null) {
+      await askDespite(start.refusals, options.json, cli);
+      return new Drill(client, start, options, cli).run();
+    }
     await sleep(POLL_MS);
+  }
+}
+
+/** Waits while a newly enabled group's standby gets ready, because `enable` suggests a drill at once. */
+async function awaitStandby(
+  client: AdminClient,
+  group: string,
+  options: DrillOptions,
+  cli: Cli,
+): Promise<void> {
+  const deadline = Deadline.in(options.waitTimeout);
+  for (let isFirst = true; deadline.leftMs > 0; isFirst = false) {
+    const report = await reportOn(client, group);
+    const { kind, status } = report?.group.plan ?? {};
+    if (report === null || kind !== "initial" || status !== "done" || report.readiness?.state !== "pending")
+      return;
+    const { refusal } = await client.plan({ group, to: options.to ?? standbyOf(report) });
+    if (refusal?.code !== "not_eligible") return;
+    if (isFirst)
+      cli.note(printable(`not yet: ${refusal.message}. Waiting for up to ${span(deadline.leftMs)}`));
+    await sleep(Math.min(refusal.remedy === "wait" ? POLL_MS : FRESH_CHECK_EVERY_MS, deadline.leftMs));
   }
 }
 
@@ -111,7 +140,7 @@ async function checkStart(client: AdminClient, group: string, wanted?: string): 
         `${id}, which moves together with ${group}, is not at ${home} or could not come back there`,
       );
   }
-  return { home, to, before, cacheMs, clients };
+  return { home, to, before, cacheMs, clients, refusals: refusalsAt(to, report.readiness) };
 }
 
 function notBegun(exit: number, code: string, why: string): CliError {
@@ -166,7 +195,8 @@ class Drill {
       if (this.#unserved !== null) throw new CliError(EXIT.unfinished, "drill_not_served", this.#unserved);
       const { readiness = null } = (await reportOf(this.#client, this.#group).catch(() => null)) ?? {};
       const stayedMs = back.startedAtMs - there.endedAtMs;
-      return { group: this.#group, from: this.#home, to, there, back, stayedMs, readiness };
+      const obstacles = knownObstacles(this.#start.refusals, readiness);
+      return { group: this.#group, from: this.#home, to, there, back, stayedMs, readiness, obstacles };
     } catch (error) {
       throw await this.#ended(error);
     }
@@ -348,6 +378,12 @@ class Drill {
     if (this.#options.json) this.#cli.note(printable(text));
     else this.#cli.out(printable(text));
   }
+}
+
+/** The reasons not to call the drill a success. A hold is deliberate, so it is none. */
+function knownObstacles(refusals: readonly Obstacle[], after: Readiness | null): readonly Obstacle[] {
+  const lasting = after?.state === "not_ready" ? after.obstacles.filter(({ code }) => code !== "hold") : [];
+  return [...new Map([...refusals, ...lasting].map((one) => [one.message, one])).values()];
 }
 
 function overtaken(message: string): CliError {

@@ -36,20 +36,22 @@ export interface Asked {
   readonly to: string | null;
 }
 
-/** Prints that the plan is decided, and with `--wait` each step until it ends. */
+/** Prints that the plan is decided, and with `--wait` each step until it ends. Returns the finished plan. */
 export async function followPlan(
   asked: Asked,
   accepted: AcceptedResponse,
   options: WaitOptions,
   cli: Cli,
-): Promise<void> {
+): Promise<Plan | null> {
   if (!options.wait) {
     printAccepted(accepted, options, cli);
     cli.note(`The switch continues in the background. To follow it: pointsman watch ${asked.group}`);
-    return;
+    return null;
   }
   if (!options.json) printAccepted(accepted, options, cli);
-  printResult(asked, await waitForPlan(asked, accepted, options, cli), accepted, options, cli);
+  const result = await waitForPlan(asked, accepted, options, cli);
+  printResult(asked, result, accepted, options, cli);
+  return result.plan;
 }
 
 async function waitForPlan(

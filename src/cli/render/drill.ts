@@ -3,7 +3,7 @@ import { rollbackOwed, runningPlan } from "../../core/model/group.js";
 import type { Move } from "../../core/model/move.js";
 import type { GroupState } from "../../core/model/state.js";
 import { formatBound } from "../../core/model/status/move-outage.js";
-import type { Readiness } from "../../core/model/status/readiness.js";
+import type { Obstacle, Readiness } from "../../core/model/status/readiness.js";
 import { STEP_ORDER, type StepName } from "../../core/model/step.js";
 import { renderReadiness } from "../../text/readiness.js";
 import { columns, indent } from "../../text/table.js";
@@ -33,11 +33,20 @@ export interface DrillResult {
   readonly stayedMs: number;
   /** After the drill; null if no witness reported it. */
   readonly readiness: Readiness | null;
+  /** What was known to refuse clients at the other site, or would stop a failover now. Empty: the drill succeeded. */
+  readonly obstacles: readonly Obstacle[];
 }
 
 export function renderDrill(result: DrillResult, paint: Paint): string {
-  const { group, from, to, there, back, stayedMs, readiness } = printable(result);
+  const { group, from, to, there, back, stayedMs, readiness, obstacles } = printable(result);
   const moves = [there, back];
+  const verdict =
+    obstacles.length === 0
+      ? paint.green("The drill succeeded")
+      : paint.yellow("The drill ended, but a failover may fail");
+  const unlisted = obstacles.filter(
+    (one) => !readiness?.obstacles.some(({ message }) => message === one.message),
+  );
   const steps = STEP_ORDER.filter((name) =>
     moves.some((move) => move.steps.some(({ step }) => step === name)),
   );
@@ -63,7 +72,8 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     ...(there.clients === undefined
       ? [`What clients saw was not measured: ${group} has no \`client\` check.`]
       : []),
-    `${paint.green("The drill succeeded")}: ${group} is primary at ${from} again, after ${span(stayedMs)} at ${to}.`,
+    `${verdict}: ${group} is primary at ${from} again, after ${span(stayedMs)} at ${to}.`,
+    ...unlisted.map(({ message }) => `${paint.yellow("warning:")} ${message}`),
     ...(readiness === null
       ? []
       : ["If the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),

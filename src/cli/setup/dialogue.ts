@@ -44,7 +44,7 @@ export interface Known {
   keyNameIn(file: string): string | undefined;
 }
 
-type Found = Pick<Service, "sites" | "client" | "data">;
+type Found = Pick<Service, "sites" | "client" | "probe" | "data">;
 
 /** A key that the name server knows, and the records that it shows to that key. */
 interface Signed {
@@ -185,7 +185,8 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Found> 
   const client = isCheck(check) ? targetOf(check, [name]) : clientOf({ services: check, move });
   // A name without records cannot pass before the group is enabled.
   const failure = current.length > 0 || name !== move ? await failureOf(client) : null;
-  if (failure === null) return { sites, client, data };
+  // A name needs no probe: it leads to the address that the site's own check tries.
+  if (failure === null) return { sites, client, probe: name === move ? undefined : client, data };
   const isKept = name !== move || despiteChecks;
   say(`${name} itself fails from here${isKept ? "" : ", so the group gets no `client` check"}: ${failure}.`);
   return isKept ? { sites, client, data } : { sites, data };

@@ -1,6 +1,6 @@
 /** What the guided `init` and `add` write: a group that only observes, and for `init` one witness. Pure. */
 import { isIP } from "node:net";
-import { isMap, parseDocument } from "yaml";
+import { Document, isMap, parseDocument } from "yaml";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { formatDuration } from "../../schema/values.js";
 import { toYaml, witnessName } from "./first-files.js";
@@ -13,6 +13,9 @@ export const PORTS = { peer: 7400, admin: 7401, metrics: 7402, dashboard: 7403 }
 export const CONFIRM = "3s";
 
 export const PROBES = { confirm: CONFIRM, timeout: formatDuration(CHECK_TIMEOUT_MS) } as const;
+
+/** Marks the probe as the guided setup's own. */
+export const PROBE_COMMENT = " `pointsman enable` removes this unless every witness reaches the address";
 
 export interface KeyFile {
   readonly name: string;
@@ -32,6 +35,8 @@ export interface Service {
   readonly move: string;
   readonly sites: readonly Site[];
   readonly client?: object | undefined;
+  /** The check of a virtual address that answers already. A move that fails it is rolled back. */
+  readonly probe?: object | undefined;
   /** Absent for a virtual address. */
   readonly route?: (Zone & { readonly key: KeyFile }) | undefined;
   /** The group's `data`, if agents manage its database. */
@@ -57,7 +62,7 @@ export function needsAgents({ route, data }: Service): boolean {
 
 /** The group's section. `agents`: by site; without them, a site's agent has the site's name. */
 export function groupSection(
-  { move, sites, client, route, data }: Service,
+  { move, sites, client, probe, route, data }: Service,
   fence: string | object,
   agents?: ReadonlyMap<string, string>,
 ): object {
@@ -71,6 +76,7 @@ export function groupSection(
     data,
     sites: Object.fromEntries(entries),
     client,
+    verify: probe && Object.assign(new Document().createNode({ probe }), { commentBefore: PROBE_COMMENT }),
     route: route && [{ rfc2136: route }],
   };
 }
