@@ -24,8 +24,15 @@ import { type Command, commandsOf, invitationOf, play, transcriptsOf } from "./h
 const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] =
   transcriptsOf("start/first-cluster");
 const HAND_OVER = REST.at(-1) ?? [];
-const [ADD_API = [], ENABLE_API = [], ADD_DB = [], ENABLE_DB = [], ...UNTESTED] =
-  transcriptsOf("start/add-service");
+// guided-application.slow.ts plays the manual's database. This one has a virtual address, for `leave` to hand back.
+const [ADD_API = [], ENABLE_API = [], , ENABLE_DB = [], ...UNTESTED] = transcriptsOf("start/add-service");
+const ADD_DB = commandsOf(`
+  a# pointsman add ${DB_ADDRESS}/24 --sites a,b --serving 10.1.0.20 --standby 10.2.0.20 --check 5432 --loss none --name db --agents db-a,db-b
+  db-a# sudo pointsman join …
+  > yes
+  db-b# sudo pointsman join …
+  > …
+  > yes`);
 const [LEAVE_API = [], LEAVE_ALL = [], ...UNTESTED_LEAVES] = transcriptsOf("operate/leave");
 const OPTIONS = { skip: skipLab(), timeout: 1_500_000 };
 const LAB = { service: NAME, machines: ["a", "b", "c"], everyMs: 20 } as const;

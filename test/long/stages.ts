@@ -26,6 +26,7 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
   ["kinds/databases/", "drivers"],
   ["e2e/first-cluster", "first"],
   ["e2e/add-leave", "add"],
+  ["e2e/guided-application", "add"],
   ["e2e/manual-", "manual"],
   ["e2e/containers/compose", "compose"],
   ["e2e/containers/kubernetes", "kubernetes"],

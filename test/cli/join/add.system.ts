@@ -5,8 +5,11 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
+import { settingsOf } from "../../../src/cli/config/documents.js";
+import { witnessesOutOfReach } from "../../../src/cli/config/verify-probe.js";
 import type { AgentOffer } from "../../../src/cli/join/messages.js";
 import { epoch } from "../../../src/core/base/ids.js";
+import { findGroup } from "../../../src/core/model/config.js";
 import { call, run } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";
 
@@ -121,6 +124,27 @@ test("a database is added without its standby, and only with --loss", async (t) 
   const { ended } = await offered(other);
   assert.match(ended.stderr, /nothing will promote its standby: --loss/);
   assert.equal(parse(await shown()).groups.db2.data, undefined);
+});
+
+test("a move to a virtual address is verified there, if that answers", async (t) => {
+  const { ask, shown, offered, client } = await cluster(t);
+  succeeded(await ask("config", "adopt"));
+  await offered(answers(await listen(t, [A, B]), "--name new --units none").replace(".50", ".51"));
+  assert.equal(parse(await shown()).groups.new.verify, undefined);
+
+  const port = await listen(t, [A, B]);
+  const address = createServer((socket) => socket.on("error", () => undefined).end());
+  await once(address.listen(port, "127.0.0.50"), "listening");
+  t.after(() => address.close());
+  await offered(answers(port));
+  assert.deepEqual(parse(await shown()).groups.api.verify, { probe: { tcp: `127.0.0.50:${port}` } });
+  const outOfReach = async () => {
+    const group = findGroup(settingsOf(await client.getConfig({ withDocument: true })), "api");
+    return witnessesOutOfReach(client, group ?? assert.fail(), "test");
+  };
+  assert.deepEqual(await outOfReach(), []);
+  address.close();
+  assert.deepEqual(await outOfReach(), ["w-a"]);
 });
 
 test("a repeated add refuses what it would ignore, and a group that is leaving", async (t) => {

@@ -7,6 +7,7 @@ import type { Machine } from "./machine.js";
 
 export const API_NAME = "api.example.com";
 export const WORKER = "api-worker.service";
+export const DB_NAME = "db.example.com";
 export const DB_ADDRESS = "10.50.0.12";
 export const DB_UNIT = "postgresql@15-main";
 /** The configuration of eth1 on the database's hosts. */
@@ -38,8 +39,8 @@ export function sql(host: Machine, query: string): Promise<string> {
   return host.run("cd /; timeout 20 runuser -u postgres -- psql -v ON_ERROR_STOP=1 -qAtf /tmp/query.sql");
 }
 
-/** Debian's PostgreSQL on both database hosts. That of site a has the data and, by systemd-networkd, the address. */
-export async function startDatabase(lab: Lab): Promise<Customer> {
+/** Debian's PostgreSQL on both database hosts. That of site a gets the virtual `address` from systemd-networkd. */
+export async function installDatabases(lab: Lab, address: string | null): Promise<void> {
   const units = ["postgresql.service", "postgresql@.service", "systemd-networkd.service"];
   for (const site of SITES) {
     const name = `db-${site}` as const;
@@ -47,7 +48,7 @@ export async function startDatabase(lab: Lab): Promise<Customer> {
     await host.addUnits(
       Object.fromEntries(units.map((unit) => [unit, readFileSync(`/lib/systemd/system/${unit}`, "utf8")])),
     );
-    const addresses = [MACHINES[name][1], ...(site === "a" ? [DB_ADDRESS] : [])];
+    const addresses = [MACHINES[name][1], ...(site === "a" && address !== null ? [address] : [])];
     host.write(
       NETWORK_FILE,
       `[Match]\nName=eth1\n[Network]\n${addresses.map((one) => `Address=${one}/24\n`).join("")}`,
@@ -56,9 +57,18 @@ export async function startDatabase(lab: Lab): Promise<Customer> {
       rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
       pg_createcluster 15 main
       echo "listen_addresses = '*'" >> /etc/postgresql/15/main/postgresql.conf
-      echo 'host postgres shop 10.9.0.0/16 trust' >> /etc/postgresql/15/main/pg_hba.conf
       systemctl enable --now systemd-networkd ${DB_UNIT}`);
   }
+}
+
+/** A database at a virtual address, whose customer both hosts admit. */
+export async function startDatabase(lab: Lab): Promise<Customer> {
+  await installDatabases(lab, DB_ADDRESS);
+  for (const site of SITES)
+    await lab
+      .machine(`db-${site}`)
+      .run(`echo 'host postgres shop 10.9.0.0/16 trust' >> /etc/postgresql/15/main/pg_hba.conf
+      pg_ctlcluster 15 main reload`);
   await sql(
     lab.machine("db-a"),
     `CREATE USER shop; CREATE TABLE visits (at timestamptz);
