@@ -8,12 +8,15 @@ import type { ClientStatus } from "../../core/model/status/clients.js";
 import { type Obstacle, type Readiness, refusesClients } from "../../core/model/status/readiness.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { span } from "../../text/words.js";
 import { calledOffError } from "../exit-codes.js";
 import { confirmed } from "../request/confirm.js";
 
 const POLL_MS = 200;
 /** The witnesses need 10 s of failures to call a group not served. Unit: ms. */
 const VERDICT_MS = 15_000;
+/** The check proves nothing before the TTL has passed, but a longer one is not waited for. Unit: ms. */
+const CACHE_MAX_MS = 15_000;
 
 /** The known reasons why `site` would refuse clients. */
 export function refusalsAt(site: string, readiness: Readiness | undefined): readonly Obstacle[] {
@@ -45,16 +48,24 @@ export async function warnUnlessServed(
   cli: Cli,
 ): Promise<void> {
   const { group, from, to } = plan;
-  const deadline = Deadline.in(Math.min(limitMs, VERDICT_MS));
-  let clients: ClientStatus | undefined;
-  for (;;) {
-    const report = await reportOn(client, group);
-    // A later move makes the way back obsolete.
-    if (report === null || report.group.lastEpoch > plan.epoch) return;
-    clients = report.clients;
-    if (clients?.measured === undefined || hasPassedSince(clients, plan.endedAtMs ?? 0)) return;
-    if (clients.state === "not_served" || deadline.leftMs === 0) break;
+  let report = await reportOn(client, group);
+  if (report?.clients?.measured === undefined) return;
+  const cacheMs = report.cacheMs ?? 0;
+  if (cacheMs > Math.min(limitMs, CACHE_MAX_MS))
+    return cli.note(
+      `DNS caches may lead clients to the old site for ${span(cacheMs)}. To see that they are served afterwards: pointsman status ${group}`,
+    );
+  const deadline = Deadline.in(Math.min(limitMs, cacheMs + VERDICT_MS));
+  let { clients } = report;
+  while (clients.state !== "not_served") {
+    if (hasPassedSince(clients, (plan.endedAtMs ?? 0) + cacheMs)) return cli.progress("");
+    if (deadline.leftMs === 0) break;
+    cli.progress("waiting for the client check");
     await sleep(POLL_MS);
+    report = await reportOn(client, group);
+    // A later move makes the way back obsolete.
+    if (report !== null && report.group.lastEpoch > plan.epoch) return cli.progress("");
+    clients = report?.clients ?? clients;
   }
   const back = from === null ? "" : `\nTo move it back: pointsman switchover ${group} --to ${from} --wait`;
   const finding = clients.state === "not_served" ? "are NOT SERVED" : "may not be served";
