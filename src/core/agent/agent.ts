@@ -23,7 +23,7 @@ import { AgentPace } from "../model/agents/agent-pace.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/agents/lease.js";
 import type { LeaveOrder } from "../model/agents/leave.js";
 import { lookup } from "../model/group.js";
-import { cutFaultText, FAULTS_MAX, type HostFault, isCaution } from "../model/status/readiness.js";
+import { cutFaultText, FAULTS_MAX, type HostFault, worstHostFaults } from "../model/status/readiness.js";
 import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, isUndecided, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
@@ -292,13 +292,10 @@ export class Agent {
     if (group === undefined) return;
     const more =
       faults.length > FAULTS_MAX ? ` (one of ${faults.length} faults: see \`pointsman agent check\`)` : "";
-    group.faults = faults
-      .toSorted(
-        (one, other) =>
-          Number(other.blocks) - Number(one.blocks) || Number(isCaution(one)) - Number(isCaution(other)),
-      )
-      .slice(0, FAULTS_MAX)
-      .map((fault, at) => ({ ...fault, message: cutFaultText(fault.message + (at === 0 ? more : "")) }));
+    group.faults = worstHostFaults(faults).map((fault, at) => ({
+      ...fault,
+      message: cutFaultText(fault.message + (at === 0 ? more : "")),
+    }));
   }
 
   #closeAll(reason: string): void {
@@ -599,10 +596,7 @@ export class Agent {
     isRefusing,
     faults: checked,
   }: HeldGroup): AgentGroupReport {
-    const faults = [...(services?.faults ?? []), ...(database?.faults ?? []), ...checked].slice(
-      0,
-      FAULTS_MAX,
-    );
+    const faults = worstHostFaults([...(services?.faults ?? []), ...(database?.faults ?? []), ...checked]);
     const { promotion } = orders;
     // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
     // Beside running services, `found` says that they have never had a lease. That must not depend on the disk.

@@ -8,7 +8,7 @@ function reported(...messages: string[]): string[] | undefined {
   const holder = new Agent({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] });
   holder.step({ kind: "restored", monoMs: 0, memory: {} });
   const faults = messages.map((message) => ({
-    code: "database_setup",
+    code: ["login_missing", "not_listening"].includes(message) ? message : "database_setup",
     message,
     blocks: message === "worst",
   }));
@@ -24,5 +24,13 @@ test("a report that cannot hold every fault says where the others are", () => {
     "a",
     "b",
     "c",
+  ]);
+});
+
+test("warnings do not crowd out the news that clients would be refused", () => {
+  assert.deepEqual(reported("a", "b", "c", "d", "login_missing", "not_listening", "worst")?.slice(1), [
+    "login_missing",
+    "not_listening",
+    "a",
   ]);
 });

@@ -38,9 +38,12 @@ export function isDiskFault({ code }: Fault): boolean {
   return code === DISK_FAULT;
 }
 
+/** The code of the caution that a server may not listen at the address that moves, or is not meant to. */
+export const LISTEN_CAUTION = "listen_caution";
+
 /** Whether an agent's finding may be intended. It then counts as a caution, and gives way to real faults. */
 export function isCaution({ code }: Pick<Fault, "code">): boolean {
-  return code === "database_caution";
+  return code === "database_caution" || code === LISTEN_CAUTION;
 }
 
 /** The code of the fault that a standby's database would refuse a login that the primary admits. */
@@ -51,6 +54,12 @@ export const NOT_LISTENING = "not_listening";
 /** Whether an agent found that its host would refuse clients. That stops no switch, but makes the group not ready. */
 export function refusesClients({ code }: Pick<Fault, "code">): boolean {
   return code === LOGIN_MISSING || code === NOT_LISTENING;
+}
+
+/** Orders faults that stop a switch equally: refused clients first, and cautions last. */
+function byConcern(one: Pick<Fault, "code">, other: Pick<Fault, "code">): number {
+  const rank = (fault: Pick<Fault, "code">): number => (refusesClients(fault) ? 0 : isCaution(fault) ? 2 : 1);
+  return rank(one) - rank(other);
 }
 
 const ROUTE_FINDINGS = ["route_mismatch", "route_unreadable", "route_repeated", "route_contested"] as const;
@@ -86,9 +95,16 @@ export function worstFaults(faults: readonly Fault[]): readonly Fault[] {
   const rank = ({ stops, step }: Fault): number =>
     stops === "nobody" || step === "drain" || step === "announce" ? 2 : stops === "this_witness" ? 0 : 1;
   return faults
-    .toSorted((one, other) => rank(one) - rank(other) || Number(isCaution(one)) - Number(isCaution(other)))
+    .toSorted((one, other) => rank(one) - rank(other) || byConcern(one, other))
     .slice(0, FAULTS_MAX)
     .map((fault) => ({ ...fault, message: cutFaultText(fault.message) }));
+}
+
+/** The faults that an agent reports for a group, worst first. */
+export function worstHostFaults(faults: readonly HostFault[]): readonly HostFault[] {
+  return faults
+    .toSorted((one, other) => Number(other.blocks) - Number(one.blocks) || byConcern(one, other))
+    .slice(0, FAULTS_MAX);
 }
 
 /** Truncates the text to `FAULT_TEXT_MAX`. */
@@ -208,7 +224,7 @@ export interface Obstacle {
   readonly isMisdirected?: boolean;
   /**
    * With `initial_unclear`: the site that is assumed to serve. With `observing`: a standby that `enable` will build.
-   * An older witness omits it.
+   * With `login_missing` and `not_listening`: the site that would refuse clients. An older witness omits it.
    */
   readonly site?: string;
 }
@@ -246,6 +262,8 @@ export const READINESS_CODES = {
   standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
   login_missing: "the standby's database would refuse a login that the primary's admits",
   not_listening: "a server that runs at the standby would not listen at the address that moves",
+  listen_caution:
+    "a caution: a server may not listen at the address that moves, but the agent cannot be sure, or its file says that this is intended",
   cold_standby:
     "a caution: the service runs only at the primary, so no check can show that it would start at the standby",
   promise_unheard:

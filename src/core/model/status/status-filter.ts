@@ -13,7 +13,7 @@ import { isNotUp } from "../observation.js";
 import type { GroupState } from "../state.js";
 import type { ClientStatus } from "./clients.js";
 import { hasProblem, isOrdinary } from "./diagnose.js";
-import type { Obstacle } from "./readiness.js";
+import { type Obstacle, refusesClients } from "./readiness.js";
 
 /** Selects no group, for a status of the witness alone. In-process only: on the wire an empty list is no filter. */
 export const NO_GROUPS: StatusFilter = { groups: [] };
@@ -91,7 +91,8 @@ function isAt({ ticket, plan, observed }: GroupState, site: string): boolean {
 function briefReport(report: GroupReport): GroupReport {
   const { group, sites, fence, standing, readiness, failsafe, clients, ownProbes } = report;
   const { plan, proposal } = group;
-  const isKept = (one: Obstacle, at: number): boolean => at === 0 || !isOrdinary(one) || isAwaitedCopy(one);
+  const isKept = (one: Obstacle, at: number): boolean =>
+    at === 0 || !isOrdinary(one) || isAwaitedCopy(one) || refusesClients(one);
   return {
     group: {
       ...group,

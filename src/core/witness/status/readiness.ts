@@ -57,6 +57,7 @@ import {
 import { monitorReadiness, whyUndetectable } from "./detectability.js";
 import { failsafeReadiness, withLoggedSilence } from "./failsafe-status.js";
 import { expectedOutage } from "./outage.js";
+import { refusalsOf } from "./refusals.js";
 
 const NAMED_MAX = 5;
 /** A rejoin that takes longer than this is reported as overdue. Unit: ms. */
@@ -82,9 +83,9 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
   if (group.mode === "observe") return whileObserving(state, input, liveStatus);
   const primary = current.ticket.status === "held" ? current.ticket.site : null;
   const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);
-  if (!isSettled || runningPlan(current) !== null) return unsettled(input, "no_primary");
+  if (!isSettled || runningPlan(current) !== null) return unsettled(state, input, "no_primary");
   if (input.verdicts.some(({ site, verdict }) => site === primary && verdict === "down"))
-    return unsettled(input, "primary_down");
+    return unsettled(state, input, "primary_down");
 
   const outage = expectedOutage(config, group, current, primary);
   const noticedMs = Math.max(outage.serviceMs, outage.siteMs);
@@ -113,11 +114,16 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
   const asRejoin = rejoin === undefined ? {} : { message: rejoin, passes: true };
   const faults = agentFaultsOf(input);
   const isShown = obstacle === null || faults.some(({ message }) => obstacle.message.includes(message));
+  const refusals = refusalsOf(state, input);
+  const refusalsAt = (at: SiteId | null): Found[] =>
+    refusals.filter(({ site }) => site === at).map((one) => ({ ...one, passes: false }));
   const found: Found[] = [
     ...faults.map((one) => ({ ...one, passes: false })),
     ...(undetectable === null ? [] : [{ ...undetectable, witnesses: [], passes: isBrief }]),
     // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
     ...preflight.obstacles.filter(isFinding),
+    // Otherwise a move to such a site would be followed by "ready again".
+    ...refusalsAt(primary),
     ...(current.mode === "hold" ? [{ ...onHold(input), passes: false }] : []),
     ...(isShown ? [] : [{ ...obstacle, witnesses: [], ...asRejoin }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
@@ -134,6 +140,8 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     ...awaitedAgents(state, input),
     // Without a site to take over, silent standbys are reported already.
     ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
+    // Last, because it may stand for long, and must not keep people from hearing of what stops the failover.
+    ...refusalsAt(to),
   ];
   const stays = found.filter(({ passes }) => !passes);
   return {
@@ -142,18 +150,22 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     needsApproval: [input, ...partners].some((one) => workingMode(one.group) === "approve"),
     outage: to === null ? null : outage,
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
-    warnings: [...preflight.warnings.filter((one) => !isCaution(one)), ...failsafe.warnings],
+    warnings: [
+      ...refusals.filter(({ site }) => site !== primary && site !== to),
+      ...preflight.warnings.filter((one) => !isCaution(one)),
+      ...failsafe.warnings,
+    ],
     ...(cautions.length === 0 ? {} : { cautions }),
   };
 }
 
 /**
  * Lists what would prevent a failover once the group is enabled. The state is always `pending`, so it raises no alarm.
- * There are no preflight results, because those checks write test records and run rehearsals.
+ * Only the agents have preflight results, because the witnesses' checks write test records and run rehearsals.
  */
 function whileObserving(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const enabled = asIfEnabled(input);
-  const { to, outage, obstacles } = readinessOf(state, enabled);
+  const { to, outage, obstacles, warnings } = readinessOf(state, enabled);
   const site = enabled.state.ticket.site ?? "";
   const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
   const unclear = whyServingUnclear(input);
@@ -174,6 +186,7 @@ function whileObserving(state: State, input: PolicyInput, liveStatus?: LiveStatu
       ...(unclear === null ? [] : [{ code: "initial_unclear", message: unclear, witnesses: [], site }]),
       ...copies,
       ...obstacles.filter(({ code }) => !omitted.includes(code)),
+      ...warnings.filter(refusesClients),
     ],
     warnings: [],
   };
@@ -193,7 +206,7 @@ function missingAgents({ verdicts }: PolicyInput): Obstacle[] {
 }
 
 /** The readiness of a group whose primary is missing or down: it reports the group's current activity instead. */
-function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
+function unsettled(state: State, input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
   const { action, code: why, message, noteworthy } = policyStatus(input);
   const plan = runningPlan(input.state);
   const obstacle =
@@ -212,7 +225,7 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
     needsApproval: false,
     outage: null,
     obstacles: [...faults, { ...obstacle, witnesses: [] }, ...hold],
-    warnings: [],
+    warnings: refusalsOf(state, input),
   };
 }
 
@@ -225,7 +238,7 @@ function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle
 
 /** Whether the fault makes the group not ready although it stops no step, so that people hear of it. */
 function isFinding(fault: Pick<Fault, "code">): boolean {
-  return isRouteFinding(fault) || refusesClients(fault) || fault.code === "agent_refused";
+  return isRouteFinding(fault) || fault.code === "agent_refused";
 }
 
 function lasting(code: string, message: string): Found {
@@ -327,6 +340,7 @@ function evaluatePreflights(
   const warnings = new Map<string, Obstacle>();
   for (const { id, faults } of reports)
     for (const fault of faults) {
+      if (refusesClients(fault)) continue;
       const { code, message, isMisdirected } = fault;
       const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
       const isObstacle = stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping));

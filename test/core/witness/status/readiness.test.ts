@@ -6,7 +6,7 @@ import { evaluateGroup } from "../../../../src/core/health/health.js";
 import { allWatched } from "../../../../src/core/model/agents/lease.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import type { Command } from "../../../../src/core/model/log/command.js";
-import { type Fault, type Readiness, worstFaults } from "../../../../src/core/model/status/readiness.js";
+import { type Fault, LOGIN_MISSING, NOT_LISTENING, type Readiness, worstFaults } from "../../../../src/core/model/status/readiness.js";
 import { decide, type PolicyInput, validateSwitchover } from "../../../../src/core/policy/policy.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";
 import { readinessOf } from "../../../../src/core/witness/status/readiness.js";
@@ -381,4 +381,97 @@ test("an agent that would ignore `data.strict` stops a switch to its site", () =
     return faults.map(({ site, stops }) => `${site} ${stops}`);
   };
   assert.deepEqual([faultsWith(false), faultsWith(true)], [[], ["b any_witness"]]);
+});
+
+const REFUSES: Fault = { step: "route", site: B, stops: "nobody", code: NOT_LISTENING, message: "port 80" };
+
+test("a site that would refuse clients is an obstacle where it would take over, and elsewhere a warning", () => {
+  for (const code of [LOGIN_MISSING, NOT_LISTENING]) {
+    const log = report(settled(), W, [{ ...REFUSES, code }]);
+    assert.equal(brief(log), `not_ready b ${code}`);
+    assert.deepEqual(said(log).obstacles, [{ code, message: "port 80", witnesses: W, site: B }]);
+    report(log, W, [{ ...REFUSES, code, site: C }]);
+    assert.deepEqual([brief(log), said(log).warnings[0]?.site], [`ready b (${code})`, C]);
+    log.must({ kind: "stale", witness: W[0] });
+    assert.deepEqual(said(log).warnings[0]?.witnesses, W.slice(1));
+  }
+  assert.equal(brief(report(settled(), W, [{ ...REFUSES, code: "listen_caution" }])), "ready b");
+});
+
+test("a site that would refuse clients still gets every move, and is then not called ready", () => {
+  const log = report(settled({ failback: { kind: "automatic", afterMs: 1000 } }), W, [REFUSES]);
+  assert.equal(validateSwitchover(inputOf(log), B).kind, "ok");
+  const input = inputOf(log);
+  const verdicts = input.verdicts.map((one) => (one.site === A ? { ...one, verdict: "down" as const } : one));
+  assert.match(JSON.stringify(decide({ ...input, verdicts })), /"kind":"switch".*"to":"b"/);
+  assert.deepEqual(readinessOf(log.state, { ...input, verdicts }).warnings[0]?.site, B);
+  log.must(
+    decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps: ["precheck", "route"] }),
+  );
+  runToEnd(log);
+  assert.equal(brief(report(log, W, [REFUSES])), "not_ready a not_listening hold_down");
+  assert.equal(said(log).obstacles[0]?.message, "site b may be refusing clients now: port 80");
+  log.nowMs += 100_000;
+  assert.equal(decide(inputOf(report(log, W, [{ ...REFUSES, site: A }]))).kind, "switch");
+});
+
+test("the log hears once of a standby that would refuse clients, of anything worse, and of the repair", () => {
+  const log = settled();
+  const noted: (string | null)[] = [];
+  const notes = new ReadinessMonitor({
+    get state() {
+      return log.state;
+    },
+    get moment() {
+      return { monoMs: log.nowMs, nowMs: log.nowMs };
+    },
+    preflightMs: 30_000,
+    isProposed: () => false,
+    propose: (_: string, command: Command) => {
+      if (command.kind === "readiness") noted.push(command.code);
+      return log.must(command).accepted;
+    },
+  });
+  for (const faults of [[REFUSES], [{ ...REFUSES, message: "port 443" }], [REFUSES, EDITED], []]) {
+    report(log, W, faults);
+    for (let second = 0; second < 30; second++) {
+      log.nowMs += 1000;
+      notes.update([{ id: "shop" }]);
+    }
+  }
+  assert.deepEqual(noted, [NOT_LISTENING, "foreign_change", null]);
+});
+
+test("a group that only observes names every site that would refuse clients, and stays pending", () => {
+  const log = report(settled(), W, [REFUSES, { ...REFUSES, site: C, code: LOGIN_MISSING, message: "app" }]);
+  const input = inputOf(log);
+  const { state, obstacles } = readinessOf(log.state, {
+    ...input,
+    group: { ...input.group, mode: "observe" },
+    state: { ...input.state, observed: { ...input.state.observed, site: A } },
+  });
+  assert.deepEqual(
+    [state, ...obstacles.map(({ code, site = "" }) => `${code} ${site}`.trim())],
+    ["pending", "observing", "not_listening b", "login_missing c"],
+  );
+});
+
+test("a partner's standby that would refuse clients is an obstacle too", () => {
+  const log = report(settled(), W, [REFUSES]);
+  const partner = inputOf(log);
+  const input = { ...partner, group: { ...partner.group, id: "web" }, partners: [partner] };
+  assert.deepEqual(
+    readinessOf(log.state, input).obstacles.filter(({ code }) => code === NOT_LISTENING),
+    [{ code: NOT_LISTENING, message: "it moves together with shop: port 80", witnesses: W, site: B }],
+  );
+});
+
+test("refused clients displace a warning from a witness's report, but nothing that stops a switch", () => {
+  const warning = { ...REFUSES, code: "database_setup" };
+  assert.deepEqual(worstFaults([warning, warning, warning, warning, REFUSES, NO_INTERFACE]), [
+    NO_INTERFACE,
+    REFUSES,
+    warning,
+    warning,
+  ]);
 });
