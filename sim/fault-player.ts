@@ -15,6 +15,7 @@ const STATIC_KINDS: ReadonlySet<FaultKind> = new Set([
   "names_edited",
   "route_misread",
   "host_unable",
+  "host_refuses",
 ]);
 /** Routine events. */
 const ROUTINE_KINDS: ReadonlySet<FaultKind> = new Set(["service", "ask"]);

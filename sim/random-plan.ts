@@ -374,12 +374,15 @@ function drawReadinessPlan(seed: number): Plan {
     fault.atMs <= stormMs && !LASTING_KINDS.includes(fault.kind) && !JSON.stringify(fault).includes('"mail');
   const more = Array.from({ length: dice.between(0, 3) }, () => drawFault(dice, targets, standing, stormMs));
   const faults = [...plan.faults.filter(isKept), ...more].sort((a, b) => a.atMs - b.atMs);
+  const refusals = new Dice(seed, "refusals");
   const rounds = Array.from({ length: 4 }, (): ReadinessRound => {
     const count = dice.pick([0, 1, 1, 2, 2, 3]);
+    const breaks = Array.from({ length: count }, () =>
+      dice.chance(0.2) ? drawNoVerdict(dice, targets) : [drawBreak(dice, targets, standing)],
+    ).flat();
+    const isRefusing = targets.agents.length > 0 && refusals.chance(0.25);
     return {
-      faults: Array.from({ length: count }, () =>
-        dice.chance(0.2) ? drawNoVerdict(dice, targets) : [drawBreak(dice, targets, standing)],
-      ).flat(),
+      faults: isRefusing ? [...breaks, drawFault(refusals, targets, ["host_refuses"], 0)] : breaks,
       fails: dice.pick(["service", "site"]),
     };
   });

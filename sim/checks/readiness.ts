@@ -38,6 +38,7 @@ const KNOWN = [
   "no_majority",
   "standby_unseen",
   "no_interface",
+  "not_listening",
   "foreign_change",
   "route_mismatch",
   "dns_badsig",
@@ -122,6 +123,7 @@ export function checkSaid(steady: Steady, readiness: Readiness): void {
     const expected = [
       ...faultsAt(steady, id).map(({ code }) => code),
       ...(hosts.all.some(({ isUnable }) => isUnable) ? ["no_interface"] : []),
+      ...(hosts.all.some(({ isRefusing }) => isRefusing) ? ["not_listening"] : []),
       ...(group.sites.some((at) =>
         at.targets.some((one) => isProbed(at, one) && !givesVerdict(steady, at, one, id)),
       )
@@ -222,6 +224,8 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
       const unable = candidatesFor(alive).filter(isUnable);
       return unable.length === candidatesFor(alive).length && unable.some(({ site }) => site === to);
     }
+    case "not_listening":
+      return hosts.all.some(({ site, isRefusing }) => isRefusing && (site === to || site === primary));
     case "route_mismatch":
       return world.outside.misread.has(group.id);
     case "foreign_change":

@@ -55,6 +55,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "names_edited",
       "route_misread",
       "host_unable",
+      "host_refuses",
       "process_ends",
       "bursts",
       "group_hook",

@@ -129,6 +129,8 @@ export interface FaultParams {
 
   /** The interface is gone: the agent keeps running, but cannot open its gate. */
   readonly host_unable: { readonly agent: string };
+  /** A server would not listen at the moving address. The agent reports that, and can still open its gate. */
+  readonly host_refuses: { readonly agent: string };
   /** A process that the agent watches has ended. */
   readonly process_ends: { readonly agent: string };
 

@@ -17,6 +17,7 @@ export const HOSTS: Family<
   | "host_rate"
   | "host_tools"
   | "host_unable"
+  | "host_refuses"
   | "process_ends"
 > = {
   agent_crash: {
@@ -116,6 +117,21 @@ export const HOSTS: Family<
         host,
         () => host.setUnable(true),
         () => host.setUnable(false),
+      );
+    },
+  },
+  host_refuses: {
+    weight: 1,
+    lastsMs: LASTS,
+    draw: (dice, { agents }) => ({ agent: dice.pick(agents) }),
+    begin: (context, { agent }) => {
+      const host = context.hosts.host(agent);
+      return once(
+        context,
+        "refuses",
+        host,
+        () => host.setRefusing(true),
+        () => host.setRefusing(false),
       );
     },
   },

@@ -114,6 +114,7 @@ export class Host {
   founding: readonly string[] = [];
   #boots = 0;
   #isUnable = false;
+  #isRefusing = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
   #holder: Agent | null = null;
@@ -252,10 +253,21 @@ export class Host {
     this.#check(this.#incarnation);
   }
 
+  /** It would refuse clients, which its agent's preflight check detects. */
+  get isRefusing(): boolean {
+    return this.#isRefusing;
+  }
+
+  setRefusing(isRefusing: boolean): void {
+    this.#isRefusing = isRefusing;
+    this.#check(this.#incarnation);
+  }
+
   #check(incarnation: number): void {
-    const faults = this.#isUnable
-      ? [{ code: "no_interface", message: "there is no eth1", blocks: true }]
-      : [];
+    const faults = [
+      ...(this.#isUnable ? [{ code: "no_interface", message: "there is no eth1", blocks: true }] : []),
+      ...(this.#isRefusing ? [{ code: "not_listening", message: "port 80 is local", blocks: false }] : []),
+    ];
     for (const group of this.gates.keys())
       this.#when(() => this.#input(incarnation, { kind: "checked", group, faults }));
   }
@@ -364,7 +376,7 @@ export class Host {
       ...note,
     });
     for (const [group, jobs] of this.databases) this.#readDatabase(incarnation, group, jobs);
-    if (this.#isUnable) this.#check(incarnation);
+    if (this.#isUnable || this.#isRefusing) this.#check(incarnation);
     if (this.processEndedAtMs !== null) this.#watch(incarnation);
     this.#tick(incarnation);
   }

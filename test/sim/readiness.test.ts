@@ -1,6 +1,7 @@
 /** Readiness under the simulator's checkers, in rounds that are chosen so that each obstacle occurs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Fault } from "../../sim/faults/faults.js";
 import { played, unable } from "./readiness-fixture.js";
 
 test("a site that could not hold the address is passed over, and is an obstacle only when no other one could", () => {
@@ -9,4 +10,14 @@ test("a site that could not hold the address is passed over, and is an obstacle 
     [unable("b-1")],
   ]);
   assert.deepEqual(told.slice(0, 2), ["no_interface", "to c"]);
+});
+
+test("a site that would refuse clients is an obstacle if it is next or primary, and takes over all the same", () => {
+  const refuses = (agent: string): Fault[] => [{ atMs: 0, kind: "host_refuses", agent }];
+  // In turn: a standby that is not next, the one that is, and the primary.
+  const told = played({ sites: 3, agents: 1 }, ["c-1", "a-1", "a-1"].map(refuses), "service");
+  assert.deepEqual(
+    told.filter((one) => one === "not_listening" || one.startsWith("to ")),
+    ["to b", "not_listening", "to a", "not_listening", "to b"],
+  );
 });

@@ -174,6 +174,34 @@ const BUGS: readonly (readonly [
     READY,
     witness("status/readiness", "isObstacle || isFinding(fault)", "isObstacle"),
   ],
+  [
+    "a standby that would refuse clients leaves the group ready",
+    READY,
+    witness("status/readiness", "...refusalsAt(to)", "...[]"),
+    "would refuse clients",
+    "sim/readiness",
+  ],
+  [
+    "a group is ready again once the site that refuses clients is primary",
+    READY,
+    witness("status/readiness", "...refusalsAt(primary)", "...[]"),
+    "would refuse clients",
+    "sim/readiness",
+  ],
+  [
+    "a site that would refuse clients is an obstacle, although another one would take over",
+    HOLDS,
+    witness("status/readiness", "({ site }) => site === at", "() => true"),
+    "would refuse clients",
+    "sim/readiness",
+  ],
+  [
+    "a site that would refuse clients is passed over",
+    READY,
+    witness("views/preflights", "stops: blocks &&", 'stops: (blocks || code === "not_listening") &&'),
+    "would refuse clients",
+    "sim/readiness",
+  ],
 ];
 
 export const READINESS: readonly Mutant[] = BUGS.map(
