@@ -6,6 +6,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../config/agent-file.js";
+import type { GroupPorts } from "../config/endpoints.js";
 import {
   type AgentTransport,
   type AgentTransportOptions,
@@ -24,6 +25,7 @@ type Receiver = Required<
     | "onLeaveQuery"
     | "onBack"
     | "onMembers"
+    | "onPorts"
   >
 >;
 
@@ -35,6 +37,7 @@ export class Links {
   /** Null: whatever arrives is for the process that still runs, or will be repeated. */
   #receiver: Receiver | null = null;
   #members: MemberList | null = null;
+  #ports: readonly GroupPorts[] = [];
   #allowListening = (): void => undefined;
 
   constructor(
@@ -61,6 +64,10 @@ export class Links {
         this.#members = members;
         this.#receiver?.onMembers(members);
       },
+      onPorts: (ports) => {
+        this.#ports = ports;
+        this.#receiver?.onPorts(ports);
+      },
       onBack: (from) => this.#receiver?.onBack(from),
     });
   }
@@ -76,6 +83,7 @@ export class Links {
   attach(receiver: Receiver): void {
     this.#receiver = receiver;
     if (this.#members !== null) receiver.onMembers(this.#members);
+    receiver.onPorts(this.#ports);
     this.#allowListening();
   }
 }

@@ -43,6 +43,7 @@ import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";
 import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
+import { ListeningCheck } from "./listening/check.js";
 import { watchMachineIds } from "./machine-ids.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { AgentRuntime } from "./runtime.js";
@@ -253,6 +254,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const ended = new Promise<number>((resolve) => {
     end = resolve;
   });
+  const listening = new ListeningCheck(config);
   const preflight = new HostPreflight({
     ...config,
     epochFile: epochPath(config.dataDir),
@@ -260,6 +262,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     databases,
     hostFaults: () => host.faults(),
     shutPorts: () => departures.checkPorts(),
+    listening: () => listening.faults(),
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
   });
@@ -274,6 +277,10 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     onMembers: (members) => {
       host.updateAllowed(withWitnesses(groups, members.witnesses)).catch(onFailed);
       saving = saving.then(() => saveMembers(config, members)).catch(onFailed);
+    },
+    onPorts: (ports) => {
+      listening.onPorts(ports);
+      preflight.onPortsChanged();
     },
     onReply: (reply) => {
       preflight.onReply(reply);

@@ -332,6 +332,7 @@ async function run(
     agents: {
       siteOf: (name) => siteOfAnyAgent(currentConfig(), name),
       stopsOf: (name) => stopsOfAgent(currentConfig(), name),
+      config: currentConfig,
       members: () => (tls ? restoredState() : null),
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report, monoMs: monoMs() }),
       onRefused: (name, why) => runtime.postSoon({ kind: "agent_refused", agent: name, why }),

@@ -25,6 +25,7 @@ import type { Machine } from "./harness/machine.js";
 const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
 const HOST = { a: 1, b: 2, c: 3, d: 4, rest: 5 } as const;
 type Site = Exclude<keyof typeof HOST, "rest">;
+type Daemon = "bird" | "exabgp" | "server";
 /** `reportOf` sets the pace. */
 const NO_PAUSE = { everyMs: 0 };
 
@@ -34,6 +35,8 @@ interface Row {
   readonly standby?: Site;
   /** What the standby holds. The primary holds a port. */
   readonly holds: Section;
+  /** The group's `client` check. */
+  readonly client?: Section;
   /** Things that break one after the other. */
   readonly faults: readonly Fault[];
 }
@@ -97,11 +100,12 @@ class Lab {
     writeFileSync(this.path("bird.conf"), `router id 10.77.0.2;\nprotocol device { }\n${direct}\n`);
   }
 
-  startDaemon(name: "bird" | "exabgp"): void {
-    const [program = "", ...args] =
-      name === "bird"
-        ? ["bird", "-f", "-c", this.path("bird.conf"), "-s", this.path("bird.sock")]
-        : [process.execPath, HELPER, this.path("exabgp.sock")];
+  startDaemon(name: Daemon): void {
+    const [program = "", ...args] = {
+      bird: ["bird", "-f", "-c", this.path("bird.conf"), "-s", this.path("bird.sock")],
+      exabgp: [process.execPath, HELPER, this.path("exabgp.sock")],
+      server: [process.execPath, "-e", "require('net').createServer().listen(8102, '10.77.0.2')"],
+    }[name];
     this.#daemons.set(
       name,
       this.segment.spawn(HOST.b, program, args, { stdio: ["pipe", "ignore", "ignore"] }),
@@ -109,7 +113,7 @@ class Lab {
   }
 
   /** Its socket stays behind. */
-  killDaemon(name: "bird" | "exabgp"): void {
+  killDaemon(name: Daemon): void {
     this.#daemons.get(name)?.kill("SIGKILL");
   }
 }
@@ -275,6 +279,19 @@ function rowsOf(lab: Lab, cluster: () => Cluster): Row[] {
       ],
     },
     {
+      group: "listening",
+      holds: on("lo", "10.50.0.4/32"),
+      client: { tcp: "10.50.0.4:8102" },
+      faults: [
+        {
+          code: "not_listening",
+          says: /listens on `port 8102` only at 10\.77\.0\.2, so clients would be refused at 10\.50\.0\.4/,
+          break: () => lab.startDaemon("server"),
+          repair: () => lab.killDaemon("server"),
+        },
+      ],
+    },
+    {
       group: "stranger",
       holds: on("eth0", "10.77.0.50/24"),
       faults: [
@@ -371,7 +388,7 @@ function startAgent(lab: Lab, cluster: Cluster, site: Site, holdings: ReturnType
     stringify({ cluster: "e2e", site, data, witnesses, groups: Object.fromEntries(groups) }),
   );
   mkdirSync(lab.path(`bin-${site}`));
-  for (const tool of ["ip", "nft", "arping", "ndptool", "ping"]) lab.install(site, tool);
+  for (const tool of ["ip", "ss", "nft", "arping", "ndptool", "ping"]) lab.install(site, tool);
   const words = [COMMAND, "agent", "--config", file];
   cluster.startProgram(`agent-${site}`, lab.machine(HOST[site]), words, { PATH: lab.path(`bin-${site}`) });
 }
@@ -384,11 +401,13 @@ test("what a standby's host lacks is said before a failover needs it", {
   const rest = lab.machine(HOST.rest);
   let port = 7400;
   const shared: Machine = { ...rest, port: () => Promise.resolve(port++) };
-  const names = holdingsOf(rowsOf(lab, () => assert.fail("nothing runs yet")));
+  const planned = rowsOf(lab, () => assert.fail("nothing runs yet"));
+  const names = holdingsOf(planned);
   const target = { targets: { web: { tcp: `${rest.host}:8101` } } };
   const groups = Object.entries(names).map(([group, sites]) => {
     const each = Object.fromEntries(Object.keys(sites).map((site) => [site, target]));
-    return [group, { sites: each, fence: "agent", holdDown: "0s", stability: "500ms" }];
+    const { client } = planned.find((row) => row.group === group) ?? {};
+    return [group, { sites: each, fence: "agent", holdDown: "0s", stability: "500ms", ...(client && { client }) }];
   });
   const options = {
     machines: { "w-a": shared, "w-b": shared, "w-c": shared },

@@ -8,7 +8,7 @@
 
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
 import type { AgentGroupReply, AgentReply } from "../../core/model/agents/agent.js";
-import { type HostFault, isCaution } from "../../core/model/status/readiness.js";
+import { type HostFault, isCaution, refusesClients } from "../../core/model/status/readiness.js";
 import { describeFailure } from "../../kinds/hook.js";
 import { describeWatch, type Found } from "./find-process.js";
 import { type Rehearsal, runWithFacts } from "./hooks.js";
@@ -31,7 +31,7 @@ import type { HostedServices } from "./services.js";
 
 /** Interval between rounds of checks that start no process. Unit: ms. */
 const QUICK_MS = 2000;
-/** The same for checks that start a process or write: normally, and while they find a blocking fault. Unit: ms. */
+/** The same for checks that start a process or write: normally, and while they find an urgent fault. Unit: ms. */
 const SLOW_MS = 20_000;
 const SLOW_BLOCKED_MS = 6000;
 /** Delay of a database's check after a change of role, since its dozen programs would slow the switch. Unit: ms. */
@@ -54,6 +54,8 @@ export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly hostFaults: () => readonly HostFault[];
   /** Checks the ports that an earlier leave keeps shut. */
   readonly shutPorts?: Check["run"];
+  /** Checks that running servers would listen at the addresses that move. */
+  readonly listening?: Check["run"];
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
   readonly onChecked: (group: string, faults: readonly HostFault[]) => void;
   readonly log: Readonly<Record<"warn" | "info", (fields: Record<string, unknown>, message: string) => void>>;
@@ -82,6 +84,7 @@ export class HostPreflight {
   readonly #rehearsals: Queue;
   readonly #databases: Queue;
   readonly #shutPorts: Queue;
+  readonly #listening: Queue;
   readonly #stopping = new AbortController();
   /** The faults of each check or watch that found any. */
   readonly #found = new Map<Source, readonly GroupFault[]>();
@@ -96,7 +99,7 @@ export class HostPreflight {
 
   constructor(options: PreflightOptions) {
     this.#options = options;
-    const { groups, dataDir, shutPorts } = options;
+    const { groups, dataDir, shutPorts, listening } = options;
     const queue = (checks: readonly Check[], perRound: number, everyMs: number): Queue => {
       return { checks, perRound, everyMs, next: 0, dueAt: 0, running: null };
     };
@@ -110,6 +113,12 @@ export class HostPreflight {
     const shutChecks =
       shutPorts && groups.length > 0 ? [{ what: "the shut ports", groups, run: shutPorts }] : [];
     this.#shutPorts = queue(shutChecks, 1, SLOW_MS);
+    const moving = groups.filter(({ addresses }) => addresses.length > 0);
+    const listeningChecks =
+      listening && moving.length > 0
+        ? [{ what: "the listening servers", groups: moving, run: listening }]
+        : [];
+    this.#listening = queue(listeningChecks, 1, SLOW_MS);
     this.#queues = [
       queue(hostChecks(groups, dataDir), QUICK_CHECKS, 0),
       queue(hookChecks(groups), QUICK_CHECKS, 0),
@@ -120,6 +129,7 @@ export class HostPreflight {
       this.#databases,
       this.#rehearsals,
       this.#shutPorts,
+      this.#listening,
       this.#addresses,
     ];
   }
@@ -155,6 +165,11 @@ export class HostPreflight {
   /** The new rules may shut ports. */
   onFirewallChanged(): void {
     this.#shutPorts.dueAt = 0;
+  }
+
+  /** The witnesses have said which ports they check. */
+  onPortsChanged(): void {
+    this.#listening.dueAt = 0;
   }
 
   /** A watch that cannot tell is a warning: the end of its process would go unnoticed. */
@@ -198,7 +213,7 @@ export class HostPreflight {
     }
     queue.running = null;
     const isUrgent = (fault: HostFault): boolean =>
-      fault.blocks || (queue === this.#databases && !isCaution(fault));
+      fault.blocks || refusesClients(fault) || (queue === this.#databases && !isCaution(fault));
     if (checks.some((check) => this.#found.get(check)?.some(isUrgent)))
       queue.dueAt = Math.min(queue.dueAt, startedAt + SLOW_BLOCKED_MS - QUICK_MS / 2);
   }

@@ -15,7 +15,7 @@ export type Tool = keyof typeof TOOL_PACKAGES;
 
 /** Never rejects: the result says if the program is missing, or did not end. */
 export function tryTool(
-  tool: Tool | "systemctl" | "systemd-run" | "systemd-analyze" | "docker" | "podman",
+  tool: Tool | "systemctl" | "systemd-run" | "systemd-analyze" | "docker" | "podman" | "ss" | "nft",
   args: readonly string[],
   stdinText = "",
 ): Promise<CommandResult> {

@@ -1,12 +1,13 @@
 /** What the groups of a cluster say about a new service: where its hosts are, and which agents they have. Pure. */
 import { isIPv6 } from "node:net";
+import { checkedEndpoints, endpointsOf } from "../../config/endpoints.js";
 import { siteId } from "../../core/base/ids.js";
 import { ipv6Hex } from "../../core/base/ipv6.js";
 import { agentsAt } from "../../core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import type { HostPort } from "../../io/net/host-port.js";
 import { hostOf } from "../join/addresses.js";
-import { checkedEndpoints, endpointsOf, guardedOf } from "../join/guarded.js";
+import { guardedOf } from "../join/guarded.js";
 
 /** The group that moves this name or virtual address. */
 export function groupMoving({ groups }: ClusterConfig, move: string): GroupConfig | undefined {

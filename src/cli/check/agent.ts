@@ -16,6 +16,7 @@ import { describeWatch, findProcess } from "../../agent/host/find-process.js";
 import { serviceWarnings } from "../../agent/host/service-warnings.js";
 import { servicesOf } from "../../agent/host/services.js";
 import { withoutLeft } from "../../agent/leave/record.js";
+import { ListeningCheck } from "../../agent/listening/check.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
@@ -31,7 +32,11 @@ import { isWarning } from "../../kinds/balancers/findings.js";
 import { diskWarnings } from "../../kinds/databases/disks.js";
 import { passwordCautions } from "../../kinds/databases/password.js";
 import { parseAddress } from "../../protocol/transport/address.js";
-import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
+import {
+  type AgentTransportOptions,
+  openAgentTransport,
+  type WitnessContact,
+} from "../../protocol/transport/agent-transport.js";
 import { linkToAgent } from "../../protocol/transport/direct-path.js";
 import { directListenProblem } from "../../protocol/transport/errors.js";
 import { RateLimitedLog } from "../../protocol/transport/log.js";
@@ -71,9 +76,13 @@ export async function checkAgent(file: string, isFirst = false): Promise<AgentCh
   const config = withoutLeft(loaded.config);
   const tls = await openAgentTls(config, SILENT);
   const stops: GroupStop[] = [];
+  const listening = new ListeningCheck(config);
   const [found, witnesses, listen] = await Promise.all([
     checkHost(config),
-    askWitnesses(config, tls, (more) => stops.push(...more)),
+    askWitnesses(config, tls, {
+      onStops: (more) => stops.push(...more),
+      onPorts: (ports) => listening.onPorts(ports),
+    }),
     checkListen(config, tls, SILENT),
   ]);
   const balancers = (config.balancers ?? []).map((one) => checkBalancer(one, config.dataDir));
@@ -84,6 +93,7 @@ export async function checkAgent(file: string, isFirst = false): Promise<AgentCh
   const host = [
     ...found,
     ...(await Promise.all([...balancers, ...watches, ...units, checkDatabases(config, isFirst)])).flat(),
+    ...(await checkListening(listening)),
     ...checkCertificate(tls),
     ...listen,
   ];
@@ -130,6 +140,14 @@ async function checkWatch(watch: ProcessWatch): Promise<HostFinding> {
   return { what, problem: isExpected ? null : found.why, isNeeded: true };
 }
 
+/** Only warnings: a standby that may work is better than none. */
+function checkListening(listening: ListeningCheck): Promise<HostFinding[]> {
+  return listening.faults().then(
+    (faults) => faults.map(({ group, message }) => warning(`servers of ${group}`, message)),
+    (thrown: unknown) => [warning("servers", messageOf(thrown))],
+  );
+}
+
 function checkCertificate({ files: { current, problem } }: TlsEndpoint): HostFinding[] {
   const what = "certificate";
   if (problem !== null) return [{ what, problem, isNeeded: true }];
@@ -142,7 +160,7 @@ function checkCertificate({ files: { current, problem } }: TlsEndpoint): HostFin
 async function askWitnesses(
   config: AgentConfig,
   tls: TlsEndpoint,
-  onStops: (stops: readonly GroupStop[]) => void,
+  receiver: Pick<AgentTransportOptions, "onStops" | "onPorts">,
 ): Promise<AgentCheck["witnesses"]> {
   const { cluster, agent, site, witnesses } = config;
   // No report is sent, so an agent that is running is not disturbed.
@@ -154,7 +172,7 @@ async function askWitnesses(
     witnesses,
     members: await loadMembers(config),
     onReply: () => undefined,
-    onStops,
+    ...receiver,
     tls,
     log: SILENT,
   });

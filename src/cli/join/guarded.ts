@@ -1,12 +1,11 @@
 /** What an agent holds for a group, as far as the cluster's configuration tells. Pure. */
 import { isIP } from "node:net";
-import { singleProbes } from "../../config/single-probes.js";
+import { checkedEndpoints, endpointsOf } from "../../config/endpoints.js";
 import type { SiteId } from "../../core/base/ids.js";
 import { agentsAt } from "../../core/model/agents/lease.js";
-import { type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from "../../core/model/config.js";
+import type { GroupConfig } from "../../core/model/config.js";
 import { formatBytes } from "../../core/model/database/text.js";
-import { formatHostPort, type HostPort, hostPortOf } from "../../io/net/host-port.js";
-import { checkSpecOf } from "../../kinds/checks/specs.js";
+import { formatHostPort } from "../../io/net/host-port.js";
 import { DEFAULTS } from "../../schema/defaults.js";
 import { listed } from "../../text/words.js";
 import type { Guarded, Managed, Traffic } from "./messages.js";
@@ -20,25 +19,9 @@ export interface Wishes {
   readonly serving?: string | undefined;
 }
 
-type Endpoint = HostPort & { readonly usesUdp?: boolean };
-
 /** Fencing it would lock the operator out of the standby. */
 const SSH_PORT = 22;
 const NO_TRAFFIC: Traffic = { address: null, tcp: [], udp: [] };
-
-export function endpointsOf(check: ProbeSpec | undefined): Endpoint[] {
-  return (check === undefined ? [] : singleProbes(check)).flatMap(({ probe }) => {
-    const { monitor, usesUdp = false } = checkSpecOf(probe);
-    if ("port" in probe) return { ...probe, usesUdp };
-    return "url" in probe && monitor === undefined ? hostPortOf(new URL(probe.url)) : [];
-  });
-}
-
-/** Where the required checks of a site go. */
-export function checkedEndpoints(group: GroupConfig, site: SiteId): Endpoint[] {
-  const targets = group.sites.find((at) => at.site === site)?.targets ?? [];
-  return targets.filter(isRequiredOfPrimary).flatMap(({ probe }) => endpointsOf(probe));
-}
 
 export function guardedOf(group: GroupConfig, site: SiteId, wishes: Wishes): Guarded {
   const nothing = {

@@ -70,6 +70,9 @@ export const UNLISTED_AGENTS_MAX = 16;
 /** Groups of one agent. */
 export const AGENT_GROUPS_MAX = 1024;
 
+/** Ports of one group's checks that a witness tells an agent. Further ones are left out. */
+export const CHECKED_PORTS_MAX = 16;
+
 /** Commands to an agent, or their outcomes, for one group. A plan waits for one at a time. */
 export const GROUP_ORDERS_MAX = 16;
 

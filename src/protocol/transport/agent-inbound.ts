@@ -12,10 +12,12 @@
  * messages to other agents are dropped. Invariant: memory is bounded by the number of configured or connected agents.
  */
 import { randomInt } from "node:crypto";
+import { portsOfAgent } from "../../config/endpoints.js";
 import type { AgentReply, AgentReport } from "../../core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../core/model/agents/failsafe.js";
+import type { ClusterConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
-import { AGENT_MESSAGE_RATE, UNLISTED_AGENTS_MAX } from "../../io/limits/peers.js";
+import { AGENT_GROUPS_MAX, AGENT_MESSAGE_RATE, UNLISTED_AGENTS_MAX } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
 import { TokenBucket } from "../../io/token-bucket.js";
 import type { AskBalancer } from "../../kinds/balancers/contract.js";
@@ -49,6 +51,8 @@ export interface AgentInboundOptions {
   /** The agent's site in the configuration; null: the agent is not configured. */
   readonly siteOf: (agent: string) => string | null;
   readonly stopsOf?: ((agent: string) => readonly GroupStop[]) | undefined;
+  /** The configuration in force; the same object until it changes. */
+  readonly config?: (() => ClusterConfig) | undefined;
   /** Null: not known yet. */
   readonly members?: (() => Pick<State, "members" | "appliedIndex"> | null) | undefined;
   readonly onReport: (report: AgentReport) => void;
@@ -290,6 +294,7 @@ class InboundAgentStream {
   /** The same for the messages of other agents, by kind and sender. */
   readonly #waitingMessages = new Map<string, FailsafeMessage>();
   #sentMembers: State["members"] | null = null;
+  #sentConfig: ClusterConfig | null = null;
   #ended = false;
   /** Since when every report has been late; null: the last one was on time. */
   #staleSinceMs: number | null = null;
@@ -377,7 +382,7 @@ class InboundAgentStream {
     if (this.#ended) return;
     this.#inbound.options.onAlive(this.#remote);
     if (this.#stream.isFull) return;
-    this.#write({ ...(this.#frames === 1 && this.#greeting()), ...this.#newMembers() });
+    this.#write({ ...(this.#frames === 1 && this.#greeting()), ...this.#newMembers(), ...this.#newPorts() });
   }
 
   /** Every frame also acknowledges those received so far. */
@@ -391,6 +396,13 @@ class InboundAgentStream {
     this.#sentMembers = state.members;
     const witnesses = state.members.map(({ witness, peers }) => ({ witness, addresses: peers }));
     return { members: { index: state.appliedIndex, witnesses } };
+  }
+
+  #newPorts(): Pick<WitnessFrame, "checkedPorts"> {
+    const config = this.#inbound.options.config?.();
+    if (config === undefined || config === this.#sentConfig || this.#hello === null) return {};
+    this.#sentConfig = config;
+    return { checkedPorts: { groups: portsOfAgent(config, this.#hello.agent).slice(0, AGENT_GROUPS_MAX) } };
   }
 
   #greeting(): Pick<WitnessFrame, "tlsRequired" | "stops" | "unlisted"> {

@@ -8,6 +8,7 @@
  */
 
 import { performance } from "node:perf_hooks";
+import type { GroupPorts } from "../../config/endpoints.js";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../core/model/agents/failsafe.js";
@@ -67,6 +68,8 @@ export interface AgentTransportOptions {
   readonly onBack?: (from: WitnessId) => void;
   /** Called with each witness's answer to the hello of incarnation 0, unless it is empty. */
   readonly onStops?: (stops: readonly GroupStop[]) => void;
+  /** Called when a witness is reached, and when its configuration changes. */
+  readonly onPorts?: (ports: readonly GroupPorts[]) => void;
   readonly log: StructuredLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
@@ -207,7 +210,18 @@ function linkToWitness(
     method: { path: AGENT_STREAM_PATH, answerBytes: FRAME_BYTES_MAX },
     secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
     onFrame: (
-      { reply, tlsRequired, stops, members, order, leaveQuery, panelMessage, reportNow, unlisted },
+      {
+        reply,
+        tlsRequired,
+        stops,
+        checkedPorts,
+        members,
+        order,
+        leaveQuery,
+        panelMessage,
+        reportNow,
+        unlisted,
+      },
       isTls,
     ) => {
       if (unlisted === true)
@@ -223,6 +237,7 @@ function linkToWitness(
       if (isTls && members !== undefined) defer(() => receiver.onMembers?.(members));
       if (reportNow === true) defer(() => receiver.onPrompted?.());
       if (stops !== undefined) receiver.onStops?.(stops);
+      if (checkedPorts !== undefined) receiver.onPorts?.(checkedPorts.groups);
       if (order !== undefined) void carryOut(order);
       if (leaveQuery !== undefined && !answering.has(leaveQuery.id)) void answerQuery(leaveQuery);
     },

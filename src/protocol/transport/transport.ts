@@ -78,6 +78,7 @@ export interface TransportOptions {
     readonly siteOf: (agent: string) => string | null;
     /** Those of its groups that have a `stop`. */
     readonly stopsOf?: AgentInboundOptions["stopsOf"];
+    readonly config?: AgentInboundOptions["config"];
     readonly members?: AgentInboundOptions["members"];
     /** Called for each report that is newer than those before it. Never while `openTransport` runs. */
     readonly onReport: (report: AgentReport) => void;
@@ -262,6 +263,7 @@ class GrpcTransport implements Transport {
       streamsPerAgent: this.#limits.streamsPerPeer,
       siteOf: (agent) => agents?.siteOf(agent) ?? null,
       stopsOf: agents?.stopsOf,
+      config: agents?.config,
       members: agents?.members,
       onRefused: (agent, why) => {
         if (this.#phase === "open") agents?.onRefused?.(agent, why);

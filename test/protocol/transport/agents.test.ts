@@ -19,6 +19,7 @@ import {
   encodeAgentFrame,
   encodeWitnessFrame,
 } from "../../../src/protocol/transport/wire/agent-stream.js";
+import { config, group } from "../../core/model/fixture.js";
 import { until } from "../../support/until.js";
 import { clock } from "./clock.js";
 import { type Member, member, NOWHERE } from "./helpers.js";
@@ -341,4 +342,28 @@ test("a check of the host is given its groups' `stop`", async (t) => {
   const told: unknown[] = [];
   agent(t, { w1: address }, { incarnation: 0, onStops: (stops) => told.push(stops) });
   assert.deepEqual(await until("the witness answers", () => told[0]), stopsOf("a-1"));
+});
+
+test("an agent is told the checked ports of its groups, and again only when the configuration changes", async (t) => {
+  const fence = { kind: "agent", drainMs: null, promoteMs: null } as const;
+  const sites = group().sites.map((at) => ({ ...at, agents: [`${at.site}-1`], targets: at.targets.slice(1) }));
+  const shop = group({ fence, sites });
+  let current = config([shop, group({ id: "other" })]);
+  const reports: AgentReport[] = [];
+  const agents = { siteOf: () => "a", config: () => current, onReport: (one: AgentReport) => reports.push(one) };
+  const { address } = await witness(t, 1, { agents });
+  const told: unknown[] = [];
+  const { transport } = agent(t, { w1: address }, { onPorts: (ports) => told.push(ports) });
+  let seq = 0;
+  const timer = setInterval(() => transport.send(report(++seq)), 20);
+  t.after(() => clearInterval(timer));
+  await until("several reports have arrived", () => reports.length > 3);
+  const probe = { kind: "tcp", host: "10.0.0.100", port: 443 } as const;
+  current = config([{ ...shop, promote: null, client: { probe, intervalMs: 1000, timeoutMs: 500 } }]);
+  await until("the change is told", () => told.length > 1);
+  const own = { port: 80, usesUdp: false };
+  assert.deepEqual(told, [
+    [{ group: "shop", ports: [own], hasPromote: true }],
+    [{ group: "shop", ports: [{ port: 443, usesUdp: false, address: probe.host }, own], hasPromote: false }],
+  ]);
 });

@@ -3,12 +3,13 @@
  * with a `WitnessFrame`, which may carry a reply. Both decoders accept any bytes and never throw.
  */
 
+import type { CheckedPort, GroupPorts } from "../../../config/endpoints.js";
 import type { AgentReply, AgentReport } from "../../../core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../../core/model/agents/failsafe.js";
 import type { Departure, HostLeavePlan } from "../../../core/model/agents/leave.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
 import type { PeerAddress } from "../../../core/witness/contract.js";
-import { AGENT_GROUPS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
+import { AGENT_GROUPS_MAX, CHECKED_PORTS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
 import { readHostPort } from "../../../io/net/host-port.js";
 import type { BalancerAnswer, BalancerOrder } from "../../../kinds/balancers/contract.js";
 import {
@@ -101,6 +102,8 @@ export interface WitnessFrame extends Ack {
   readonly stops?: readonly GroupStop[];
   /** In the first acknowledgement, and after each change. */
   readonly members?: MemberList;
+  /** In the first acknowledgement, and after each change of the configuration. */
+  readonly checkedPorts?: { readonly groups: readonly GroupPorts[] };
   readonly order?: Numbered<BalancerOrder>;
   readonly leaveQuery?: Numbered<LeaveQuery>;
   readonly panelMessage?: FailsafeMessage;
@@ -190,6 +193,15 @@ const usableMembers: MessageCodec<MemberList> = {
   },
 };
 
+const groupPorts = message<GroupPorts>({
+  group: name,
+  ports: list(
+    message<CheckedPort>({ port: count, usesUdp: flag, address: optional(text) }),
+    CHECKED_PORTS_MAX,
+  ),
+  hasPromote: flag,
+});
+
 const agentFrame = message<AgentFrame>({ sentMs: clockMs, body: inline(body) });
 const witnessFrame = message<WitnessFrame>({
   frames: count,
@@ -200,6 +212,9 @@ const witnessFrame = message<WitnessFrame>({
   unlisted: optional(flag),
   stops: missingIfEmpty(list(message<GroupStop>({ group: name, stopMs: real(0) }), AGENT_GROUPS_MAX)),
   members: optional(usableMembers),
+  checkedPorts: optional(
+    message<{ readonly groups: readonly GroupPorts[] }>({ groups: list(groupPorts, AGENT_GROUPS_MAX) }),
+  ),
   panelMessage: optional(panelMessage),
   leaveQuery: optional(
     message<Numbered<LeaveQuery>>({
