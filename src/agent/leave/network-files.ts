@@ -1,32 +1,22 @@
-/** What the host's own network configuration says about a virtual address, and the lines that would add it at boot. */
-import { readFileSync } from "node:fs";
+/** Whether the host's own network configuration has a virtual address, and the lines that would add it at boot. */
 import { isIPv6 } from "node:net";
-import { basename, relative } from "node:path";
+import { basename } from "node:path";
 import { parse } from "yaml";
 import type { VirtualAddress } from "../../config/host-config.js";
-import { findPaths, matchesWildcard } from "../../io/wildcards.js";
+import { matchesWildcard } from "../../io/wildcards.js";
 import { plain } from "../host/neighbours.js";
+import { assignmentsIn, type FileKind, filesOf, MANAGERS, type NetworkFile } from "../host/network-files.js";
 
-interface NetworkFile {
-  readonly path: string;
-  /** Without comments. */
-  readonly text: string;
-}
-
-interface Manager {
-  readonly patterns: readonly string[];
-  /** Matches the parts of a file that assign addresses. */
-  readonly assignments: RegExp;
+interface Adviser {
+  readonly kind: FileKind;
   /** The instruction, if this file configures the interface. */
   advise(file: NetworkFile, address: VirtualAddress, cidr: string): string | null;
 }
 
 /** netplan comes first, because it generates the files of the last two. */
-const MANAGERS: readonly Manager[] = [
+const ADVISERS: readonly Adviser[] = [
   {
-    patterns: ["etc/netplan/*.yaml"],
-    // Name servers and gateways have no prefix.
-    assignments: /(?<!(?:to|from):\s*["']?[\w.:]*)[\da-f.:]+\/\d+/gi,
+    kind: MANAGERS.netplan,
     advise({ text }, { address, interface: device }, cidr) {
       const place = netplanPlace(text, device);
       if (place === null) return null;
@@ -35,8 +25,7 @@ const MANAGERS: readonly Manager[] = [
     },
   },
   {
-    patterns: ["etc/network/interfaces", "etc/network/interfaces.d/*"],
-    assignments: /^\s*(?:address\s.*|(?:post-)?up\s.*\bip\s.*\ba(?:ddr(?:ess)?)?\s+(?:add|replace)\s.*)/gm,
+    kind: MANAGERS.ifupdown,
     advise({ path, text }, { address, interface: device }, cidr) {
       if (!text.split("\n").some((line) => line.trim().split(/\s+/, 2).join(" ") === `iface ${device}`))
         return null;
@@ -45,8 +34,7 @@ const MANAGERS: readonly Manager[] = [
     },
   },
   {
-    patterns: ["etc/NetworkManager/system-connections/*", "etc/sysconfig/network-scripts/ifcfg-*"],
-    assignments: /^(?:address(?:es)?\d*=[^,\n]*|IPADDR\d*=.*|IPV6ADDR(?:_SECONDARIES)?=.*)/gm,
+    kind: MANAGERS.networkManager,
     advise({ text }, { address, interface: device }, cidr) {
       const value = (key: string): string | undefined =>
         new RegExp(`^(?:${key})="?([^"\n]*)`, "m").exec(text)?.[1];
@@ -57,10 +45,7 @@ const MANAGERS: readonly Manager[] = [
     },
   },
   {
-    patterns: ["etc", "run", "usr/lib"].flatMap((top) =>
-      ["*.network", "*.network.d/*.conf"].map((name) => `${top}/systemd/network/${name}`),
-    ),
-    assignments: /^\s*Address\s*=.*/gm,
+    kind: MANAGERS.networkd,
     advise({ path, text }, { interface: device }, cidr) {
       const names = /^\s*Name\s*=(.*)/m.exec(text)?.[1]?.trim().split(/\s+/) ?? [];
       if (!path.endsWith(".network") || !names.some((name) => matchesWildcard(device, name))) return null;
@@ -73,21 +58,16 @@ const MANAGERS: readonly Manager[] = [
 ];
 
 /** The file that gives this host the address at boot, if any. `root`: where the host's files are. */
-export function fileWithAddress({ address }: VirtualAddress, root = "/"): string | null {
-  for (const { patterns, assignments } of MANAGERS)
-    for (const { path, text } of filesOf(patterns, root)) {
-      const words = (text.match(assignments) ?? []).flatMap((part) => part.split(/[^\da-f.:]+/i));
-      if (words.some((word) => (isIPv6(word) ? plain(word) : word) === plain(address))) return path;
-    }
-  return null;
+export async function fileWithAddress({ address }: VirtualAddress, root = "/"): Promise<string | null> {
+  return (await assignmentsIn(undefined, root)).get(plain(address))?.path ?? null;
 }
 
 /** What to do so that the host has the address after a reboot, in several lines. */
-export function addressSetting(one: VirtualAddress, root = "/"): string {
+export async function addressSetting(one: VirtualAddress, root = "/"): Promise<string> {
   const cidr = `${one.address}/${one.prefix}`;
-  for (const manager of MANAGERS)
-    for (const file of filesOf(manager.patterns, root)) {
-      const advice = manager.advise(file, one, cidr);
+  for (const { kind, advise } of ADVISERS)
+    for (const file of await filesOf(kind, root)) {
+      const advice = advise(file, one, cidr);
       if (advice !== null) return advice;
     }
   return block(`No known network configuration names ${one.interface}. Have this run at every boot:`, [
@@ -110,22 +90,4 @@ function netplanPlace(text: string, device: string): { section: string; id: stri
     // netplan does not use such a file either.
   }
   return null;
-}
-
-/** In the order of their names, in which systemd-networkd tries them. */
-function filesOf(patterns: readonly string[], root: string): NetworkFile[] {
-  const names = patterns.flatMap((pattern) => findPaths(root, pattern));
-  return names
-    .sort((a, b) => basename(a).localeCompare(basename(b), "en"))
-    .flatMap((name) => {
-      try {
-        return {
-          path: `/${relative(root, name)}`,
-          text: readFileSync(name, "utf8").replace(/(^|\s)[#;].*/g, "$1"),
-        };
-      } catch {
-        // A folder, or a link to nothing.
-        return [];
-      }
-    });
 }

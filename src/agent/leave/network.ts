@@ -19,11 +19,13 @@ export async function describeNetwork(
     return resources.keepalived === undefined ? {} : { settings: [untrack(resources)] };
   if (role === "standby") return describeStandby(resources);
   const { addresses, keepalived, routes } = resources;
-  const missing = addresses.filter((one) => fileWithAddress(one) === null);
+  const settings: string[] = [];
+  for (const one of addresses)
+    if ((await fileWithAddress(one)) === null) settings.push(await addressSetting(one));
   return joinPlans([
     {
       steps: addresses.map((one) => `keep ${one.address} on ${one.interface}, without a time limit`),
-      settings: keepalived === undefined ? missing.map((one) => addressSetting(one)) : [untrack(resources)],
+      settings: keepalived === undefined ? settings : [untrack(resources)],
     },
     ...(await Promise.all(routes.map(describeRoute))),
   ]);
@@ -42,20 +44,26 @@ export async function requireNoAddress(resources: GroupResources): Promise<void>
 }
 
 async function foreignAddresses({ addresses }: GroupResources): Promise<string[]> {
-  return [...(await new Addresses(addresses).foreign())].map((one) => {
+  const obstacles: string[] = [];
+  for (const one of await new Addresses(addresses).foreign()) {
     // Otherwise the next boot would bring it back, with no gate before it.
-    const file = fileWithAddress(one);
+    const file = await fileWithAddress(one);
     const first = file === null ? "" : `from ${file}, and then `;
-    return `this standby has ${one.address} on ${one.interface}, and would answer for it: remove it ${first}with \`ip address del\``;
-  });
+    obstacles.push(
+      `this standby has ${one.address} on ${one.interface}, and would answer for it: remove it ${first}with \`ip address del\``,
+    );
+  }
+  return obstacles;
 }
 
 async function describeStandby(resources: GroupResources): Promise<Partial<LeavePlan>> {
   const { addresses, routes, keepalived } = resources;
-  const warnings = addresses.flatMap((one) => {
-    const file = fileWithAddress(one);
-    return file === null ? [] : `${file} gives this standby ${one.address} at the next boot: remove it there`;
-  });
+  const warnings: string[] = [];
+  for (const one of addresses) {
+    const file = await fileWithAddress(one);
+    if (file !== null)
+      warnings.push(`${file} gives this standby ${one.address} at the next boot: remove it there`);
+  }
   if (keepalived !== undefined)
     warnings.push(
       "keep this standby's `track_script` in keepalived.conf, or remove its whole `vrrp_instance`",

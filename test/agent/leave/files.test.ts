@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { EpochFile, epochPath, newGroups } from "../../../src/agent/epoch-file.js";
+import { assignmentsIn } from "../../../src/agent/host/network-files.js";
 import { withoutEntries } from "../../../src/agent/leave/file-entry.js";
 import { addressSetting, fileWithAddress } from "../../../src/agent/leave/network-files.js";
 import { forgetLeft, forgetPastEpochs, leftGroups, recordLeft } from "../../../src/agent/leave/record.js";
@@ -51,19 +52,38 @@ const MANAGERS = {
 };
 
 for (const [name, { path, text, advice, added }] of Object.entries(MANAGERS))
-  test(`${name} gets the lines for an address that it lacks, and only then`, (t) => {
+  test(`${name} gets the lines for an address that it lacks, and only then`, async (t) => {
     const root = folderWith(t, { [path]: text });
-    assert.equal(fileWithAddress(VIP, root), null);
-    assert.match(addressSetting(VIP, root), advice);
-    assert.match(addressSetting({ ...VIP, interface: "bond0" }, root), /ip address replace .* dev bond0$/);
-    assert.equal(fileWithAddress(VIP, folderWith(t, { [path]: text + added })), path);
+    assert.equal(await fileWithAddress(VIP, root), null);
+    assert.match(await addressSetting(VIP, root), advice);
+    assert.match(
+      await addressSetting({ ...VIP, interface: "bond0" }, root),
+      /ip address replace .* dev bond0$/,
+    );
+    const configured = folderWith(t, { [path]: text + added });
+    assert.equal(await fileWithAddress(VIP, configured), path);
+    const found = (await assignmentsIn(undefined, configured)).get(VIP.address);
+    assert.equal(found?.line, text.split("\n").length);
+    assert.ok(added.includes(found?.text ?? "nothing"), found?.text);
   });
 
-test("an IPv6 address is found in any spelling", (t) => {
+test("an IPv6 address is found in any spelling", async (t) => {
   const root = folderWith(t, {
     "/etc/network/interfaces": "iface eth1 inet6 static\n address 2001:DB8:0::0010/64\n",
   });
-  assert.equal(fileWithAddress({ ...VIP, address: "2001:db8::10" }, root), "/etc/network/interfaces");
+  assert.equal(await fileWithAddress({ ...VIP, address: "2001:db8::10" }, root), "/etc/network/interfaces");
+});
+
+test("drop-ins and SUSE's files count, but not what netplan generated from a line that is gone", async (t) => {
+  const fileIn = (path: string, text: string): Promise<string | null> =>
+    fileWithAddress(VIP, folderWith(t, { [path]: text }));
+  const [dropIn, suse] = [
+    "/etc/systemd/network/lan.network.d/more.conf",
+    "/etc/sysconfig/network/ifcfg-eth1",
+  ];
+  assert.equal(await fileIn(dropIn, "Address=10.50.0.10/24\n"), dropIn);
+  assert.equal(await fileIn(suse, "IPADDR_db='10.50.0.10/24'\n"), suse);
+  assert.equal(await fileIn("/run/systemd/network/10-netplan-eth1.network", "Address=10.50.0.10/24\n"), null);
 });
 
 test("removing a group keeps every other line of the agent's file", () => {
