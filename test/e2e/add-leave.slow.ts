@@ -21,9 +21,8 @@ import {
 import type { Machine } from "./harness/lab/machine.js";
 import { type Command, commandsOf, invitationOf, play, transcriptsOf } from "./harness/lab/transcript.js";
 
-const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] =
+const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = []] =
   transcriptsOf("start/first-cluster");
-const HAND_OVER = REST.at(-1) ?? [];
 // guided-application.slow.ts plays the manual's database. This one has a virtual address, for `leave` to hand back.
 const [ADD_API = [], ENABLE_API = [], , ENABLE_DB = [], ...UNTESTED] = transcriptsOf("start/add-service");
 const ADD_DB = commandsOf(`
@@ -107,15 +106,10 @@ test("services are added, fail over and leave, and their customers notice only t
         [],
       );
     });
-    await step("it is enabled, and its address is handed over", async () => {
+    await step("it is enabled, and its address is taken over", async () => {
       await follow(ENABLE_DB);
-      await follow(
-        HAND_OVER.map((one) => ({
-          ...one,
-          machine: "db-a",
-          line: one.line.replace("10.50.0.10", DB_ADDRESS),
-        })),
-      );
+      await a.shows("status db", new RegExp(`Remove it from ${NETWORK_FILE}, line 5`));
+      assert.doesNotMatch(await dbA.run(`ip address show to ${DB_ADDRESS}`), /forever/);
       await dbA.run(`sed -i /${DB_ADDRESS}/d ${NETWORK_FILE}`);
       await isReady(a, "db", "b");
     });

@@ -11,7 +11,7 @@ import { type Command, commandsOf, play, transcriptsOf } from "./harness/lab/tra
 
 const BLOCKS = transcriptsOf("start/first-cluster");
 const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] = BLOCKS;
-const [BREAK = [], LOOK = [], REPAIR = [], BACK = [], REPLACE = [], HAND_OVER = [], ...UNTESTED] = REST;
+const [BREAK = [], LOOK = [], REPAIR = [], BACK = [], REPLACE = [], ...UNTESTED] = REST;
 const OPTIONS = { skip: skipLab(), timeout: 600_000 };
 const HOOK = "/etc/pointsman/hooks/note";
 const HOOK_LOG = "/var/lib/pointsman/hook.log";
@@ -283,9 +283,8 @@ test("agents take over a live address without disturbing a customer", OPTIONS, (
       await lab.add("d", MACHINES.c);
       await invite("witness --replace w-c", "d");
     });
-    await quietly("failover is enabled, and the address is handed over", async () => {
+    await quietly("failover is enabled, and the address is taken over", async () => {
       await play(lab, commandsOf("web-a# pointsman enable shop"));
-      await play(lab, HAND_OVER);
       await until(
         "the agent renews it",
         () => a.run(`ip address show to ${VIP} | grep 'valid_lft [0-9]sec'`),

@@ -3,71 +3,66 @@
  *
  * Each is added with a lifetime, so that the kernel removes it if the agent cannot. The lifetime is rounded up to whole
  * seconds, which is safe because the gate shuts first. Lifetime and prefix also distinguish our addresses from those
- * added by an operator or the network configuration (DHCP), which are never changed or removed.
+ * added by an operator or the network configuration (DHCP).
+ *
+ * Such a foreign address is changed only under a lease, and only if the host can do without it (foreign-addresses.ts).
+ * It is then taken over: ours is added first, so the interface has the address at every moment.
  *
  * Before an address is taken, the neighbours are probed for it through the kernel's own resolution (`ip neigh … use`),
  * for IPv4 and IPv6 alike. This happens while the lease request is in flight, so that a failover need not wait for it.
  * If the preflight check found no stranger, the wait is brief, and a later answer is only reported.
  */
 
+import { isIPv6 } from "node:net";
 import type { VirtualAddress } from "../../config/host-config.js";
-import { addCommands, prefixOn, removeCommand } from "./address-commands.js";
+import { addCommands, prefixOn, removeCommands } from "./address-commands.js";
+import { isAt, isForeign, isOurs, type ListedAddress, listAddresses, type Place } from "./address-listing.js";
 import { type Enqueue, oneAtATime } from "./batches.js";
+import { examineForeign, type ForeignAddress, promoteSecondaries } from "./foreign-addresses.js";
 import { firstLine, HostError } from "./host-error.js";
 import { linkState } from "./interface.js";
-import { ipBatch, ipShow, type Link, namesOf } from "./ip-shell.js";
+import { ipBatch } from "./ip-shell.js";
 import { askNeighbours, isUncontested, lateAnswers, plain } from "./neighbours.js";
 
 /** How long a verdict is cached; after that a refused address is evaluated again. */
 const VERDICT_MS = 2000;
-/** No lease, and so no lifetime of ours, is longer. */
-const LIFETIME_S_MAX = 601;
+/** How often foreign addresses are examined: an obstacle may be gone, or a network manager may have added one again. */
+const EXAMINE_MS = 20_000;
 
-/** What `ip addr del` prints for a missing address or interface. */
-const IS_GONE = /address not found|cannot assign requested address|cannot find device/i;
-
-interface AddressInfo extends Link {
-  readonly addr_info?: readonly AddressShown[];
-}
-
-interface AddressShown {
-  readonly local?: string;
-  readonly prefixlen?: number;
-  /** Unit: s. */
-  readonly valid_life_time?: number;
-}
-
-type Place = Omit<VirtualAddress, "prefix">;
-type Found = AddressShown & { readonly devices: readonly string[] };
+/** What `ip` prints when it is to delete a missing address or route, or the interface is missing. */
+const IS_GONE = /address not found|cannot assign requested address|no such process|cannot find device/i;
 
 /** For the addresses that are not held: which are free, and why the others are not. */
 interface Verdict {
   readonly at: number;
   readonly free: readonly VirtualAddress[];
+  readonly foreign: ReadonlySet<VirtualAddress>;
   readonly refused: readonly HostError[];
 }
 
-const UNKNOWN: Verdict = { at: Number.NEGATIVE_INFINITY, free: [], refused: [] };
+const UNKNOWN: Verdict = { at: Number.NEGATIVE_INFINITY, free: [], foreign: new Set(), refused: [] };
 
 /** Operations run one at a time, in call order. */
 export class Addresses {
   readonly #addresses: readonly VirtualAddress[];
-  /** The addresses that we added, as far as we know. */
-  readonly #held = new Set<VirtualAddress>();
+  /** The addresses that we added or took over, as far as we know, and each with the prefix that it got. */
+  readonly #held = new Map<VirtualAddress, VirtualAddress>();
   /** Those that were probed without a carrier, when nobody could answer. */
   #unasked: readonly VirtualAddress[] = [];
   /** The lifetimes as last set; null: an address still has to be added. */
   #lifetime: { readonly forMs: number; readonly endsAt: number } | null = null;
   #verdict: Verdict = UNKNOWN;
+  /** When `takeOver` next looks (`performance.now()`). */
+  #examineAt = 0;
   readonly #enqueue: Enqueue = oneAtATime();
 
   constructor(addresses: readonly VirtualAddress[]) {
     this.#addresses = addresses;
   }
 
-  /** The addresses currently held. */
-  get held(): readonly VirtualAddress[] {
-    return [...this.#held];
+  /** Those that are on their interface, whoever added them. */
+  get present(): readonly VirtualAddress[] {
+    return this.#addresses.filter((one) => this.#held.has(one) || this.#verdict.foreign.has(one));
   }
 
   /** Whether none of them is on its interface, no matter who added it; false if unknown. */
@@ -88,9 +83,10 @@ export class Addresses {
   /** Takes over what a previous process added. The next `take` extends the lifetimes, and adds what is missing. */
   adopt(): Promise<void> {
     return this.#enqueue(async () => {
-      const shown = await show(this.#addresses);
+      const shown = await listAddresses(this.#addresses);
       for (const one of this.#addresses)
-        if (shown.some((info) => isAt(info, one) && isOurs(info, one))) this.#held.add(one);
+        for (const listed of shown)
+          if (isAt(listed, one) && isOurs(listed, one)) this.#held.set(one, asListed(one, listed));
     });
   }
 
@@ -104,23 +100,70 @@ export class Addresses {
    * each address that was not added. `mayHurry`: nothing suggests that the last preflight check is outdated.
    */
   take(forMs: number, mayHurry = false): Promise<HostError[]> {
-    return this.#enqueue(async () => {
-      await this.#dropUnasked();
-      await this.#evaluate(mayHurry);
-      for (const one of this.#verdict.free) {
-        this.#held.add(one);
-        this.#lifetime = null;
-      }
-      this.#verdict = { ...this.#verdict, free: [] };
-      return [...this.#verdict.refused, ...(await this.#add(forMs))];
-    });
+    return this.#enqueue(() => this.#take(forMs, mayHurry));
+  }
+
+  async #take(forMs: number, mayHurry: boolean): Promise<HostError[]> {
+    await this.#dropUnasked();
+    await this.#evaluate(mayHurry);
+    for (const one of this.#verdict.free) {
+      this.#held.set(one, one);
+      this.#lifetime = null;
+    }
+    this.#verdict = { ...this.#verdict, free: [] };
+    return [...this.#verdict.refused, ...(await this.#add(forMs))];
+  }
+
+  /**
+   * After `take`: makes the foreign addresses ours where nothing speaks against it. `virtual`: those of all groups. The
+   * examination reads files, so other operations do not wait for it.
+   */
+  async takeOver(
+    forMs: number,
+    virtual: readonly VirtualAddress[],
+    hasLease: () => boolean,
+    onTaken: (one: VirtualAddress) => void,
+  ): Promise<void> {
+    if (performance.now() < this.#examineAt) return;
+    this.#examineAt = performance.now() + EXAMINE_MS;
+    for (const foreign of await examineForeign(this.#addresses, virtual)) {
+      if (foreign.obstacle !== null) continue;
+      if (await this.#enqueue(() => this.#replace(foreign, forMs, hasLease))) onTaken(foreign.one);
+      else this.#examineAt = 0;
+    }
+  }
+
+  /** False: the lease has ended, and the address is still there. */
+  async #replace(foreign: ForeignAddress, forMs: number, hasLease: () => boolean): Promise<boolean> {
+    const { one, copies, hasSecondaries } = foreign;
+    if (hasSecondaries && hasLease()) await promoteSecondaries(foreign);
+    if (!hasLease()) return false;
+    const [first] = copies;
+    if (first?.tentative) {
+      // IPv6 found it at the primary while this host was a standby. It carries no traffic until it is added again.
+      await removeCopies(one, copies);
+      this.#verdict = UNKNOWN;
+      await this.#take(forMs, false);
+      return true;
+    }
+    const ours = first === undefined ? one : asListed(one, first);
+    this.#held.set(one, ours);
+    this.#lifetime = null;
+    const [failure] = await this.#add(forMs);
+    if (failure !== undefined) throw failure;
+    if (!hasLease()) return false;
+    await removeCopies(
+      one,
+      copies.filter(({ prefixlen }) => prefixlen !== prefixOn(ours)),
+    );
+    return true;
   }
 
   /** Once their link is up, they have to pass the check like any other. */
   async #dropUnasked(): Promise<void> {
     const due = this.#unasked.filter((one) => this.#held.has(one) && linkState(one.interface) === "up");
     if (due.length === 0) return;
-    await remove(due);
+    await remove(due.flatMap((one) => this.#held.get(one) ?? []));
     for (const one of due) this.#held.delete(one);
     this.#verdict = UNKNOWN;
   }
@@ -138,12 +181,13 @@ export class Addresses {
     const free: VirtualAddress[] = [];
     const refused: HostError[] = [];
     for (const one of missing) {
+      if (foreign.has(one)) {
+        if (!this.#verdict.foreign.has(one)) this.#examineAt = 0;
+        continue;
+      }
       const owner = owners.get(plain(one.address));
       const where = `${one.address} on ${one.interface}`;
-      if (foreign.has(one)) {
-        const message = `${where} was configured there by somebody else, and is left alone; the gate guards it. Only the agent of the primary site should add it: hand it over (docs/start/first-cluster.md)`;
-        refused.push(new HostError("hands_address_foreign", message));
-      } else if (owner !== undefined && owner.isAlive !== false) {
+      if (owner !== undefined && owner.isAlive !== false) {
         const warning =
           owner.isAlive === true
             ? ""
@@ -157,7 +201,7 @@ export class Addresses {
         refused.push(new HostError("hands_address_doubtful", message));
       }
     }
-    this.#verdict = { at: performance.now(), free, refused };
+    this.#verdict = { at: performance.now(), free, foreign, refused };
     if (isBrief) void this.#finishCheck(free.filter((one) => !owners.has(plain(one.address))));
   }
 
@@ -184,14 +228,14 @@ export class Addresses {
   async #release(): Promise<void> {
     this.#verdict = UNKNOWN;
     this.#lifetime = null;
-    const held = [...this.#held];
+    const held = [...this.#held.values()];
     if (held.length === 0) return;
     await remove(held);
     this.#held.clear();
   }
 
   async #add(forMs: number): Promise<HostError[]> {
-    const held = [...this.#held];
+    const held = [...this.#held.values()];
     const now = performance.now();
     const last = this.#lifetime;
     // Leases may be renewed many times a second; lifetimes have a second to spare.
@@ -210,19 +254,22 @@ export class Addresses {
 
   /** The addresses that somebody else added to their interface. */
   async foreign(): Promise<Set<VirtualAddress>> {
-    const shown = await show(this.#addresses);
-    return new Set(
-      this.#addresses.filter((one) => shown.some((info) => isAt(info, one) && !isOurs(info, one))),
-    );
+    const shown = await listAddresses(this.#addresses);
+    return new Set(this.#addresses.filter((one) => shown.some((listed) => isForeign(listed, one))));
   }
+}
+
+/** An interface has an IPv6 address only once, and its prefix cannot change without a gap. */
+function asListed(one: VirtualAddress, { prefixlen }: ListedAddress): VirtualAddress {
+  return isIPv6(one.address) ? { ...one, prefix: prefixlen } : one;
 }
 
 /** Removes those that an agent added, whatever their prefix. Rejects if one remains. */
 export async function removeLeftovers(places: readonly Place[]): Promise<void> {
-  const shown = await show(places);
+  const shown = await listAddresses(places);
   const ours = places.flatMap((place) =>
     shown.flatMap((info) => {
-      const one = { ...place, prefix: info.prefixlen ?? 0 };
+      const one = { ...place, prefix: info.prefixlen };
       return isAt(info, one) && isOurs(info, one) ? [one] : [];
     }),
   );
@@ -230,7 +277,7 @@ export async function removeLeftovers(places: readonly Place[]): Promise<void> {
 }
 
 async function remove(addresses: readonly VirtualAddress[]): Promise<void> {
-  const { output } = await ipBatch(addresses.map(removeCommand));
+  const { output } = await ipBatch(addresses.flatMap(removeCommands));
   const failures = failuresOf(output).filter((line) => !IS_GONE.test(line));
   if (failures.length === 0) return;
   throw new HostError(
@@ -239,28 +286,13 @@ async function remove(addresses: readonly VirtualAddress[]): Promise<void> {
   );
 }
 
-async function show(places: readonly Place[]): Promise<Found[]> {
-  if (places.length === 0) return [];
-  const lines = places.map(({ address, interface: device }) => `addr show to ${address} dev ${device}`);
-  return ipShow(lines, (shown: readonly AddressInfo[]) =>
-    shown.flatMap(({ addr_info = [], ...link }) =>
-      addr_info
-        // Each other address of the interface is shown as an empty object.
-        .filter(({ local }) => local !== undefined)
-        .map((info) => ({ ...info, local: plain(info.local), devices: namesOf(link) })),
-    ),
-  );
-}
-
-function isAt({ local, devices }: Found, one: Place): boolean {
-  return local === plain(one.address) && devices.includes(one.interface);
-}
-
-function isOurs(
-  { prefixlen, valid_life_time = Number.POSITIVE_INFINITY }: Found,
-  one: VirtualAddress,
-): boolean {
-  return valid_life_time <= LIFETIME_S_MAX && prefixlen === prefixOn(one);
+async function removeCopies(one: Place, copies: readonly ListedAddress[]): Promise<void> {
+  if (copies.length === 0) return;
+  const lines = copies.map(({ prefixlen }) => `addr del ${one.address}/${prefixlen} dev ${one.interface}`);
+  const failures = failuresOf((await ipBatch(lines)).output).filter((line) => !IS_GONE.test(line));
+  if (failures.length === 0) return;
+  const message = `${one.address} could not be taken over, and stays on ${one.interface} when the lease ends: ${failures.join("; ")}`;
+  throw new HostError("hands_address_failed", message);
 }
 
 function failuresOf(output: string): string[] {

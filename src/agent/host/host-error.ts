@@ -63,8 +63,12 @@ export const HOST_CODES = {
     "the message includes the tool's output; `pointsman agent check` verifies that the right tool is installed",
   ],
   hands_address_foreign: [
-    "the address was on the interface already, put there by somebody else; it is left alone",
-    "remove it from the host's network configuration",
+    "the address was on the interface already, put there by somebody else; the primary's agent takes it over, unless the host needs it",
+    "do what the message says; meanwhile the gate guards it",
+  ],
+  address_configured: [
+    "the host's network configuration would add a virtual address at the next boot, although the agent manages it",
+    "remove it from the line that the message names; the change need not be applied",
   ],
   hands_route_failed: [
     "the routing daemon rejected a command, did not respond or has no session; or Keepalived's file cannot be written",

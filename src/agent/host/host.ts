@@ -27,6 +27,8 @@ export class LinuxHost implements Host {
   readonly services: Map<string, HostedServices>;
   /** Somebody else has replaced the rules, as a reload of the firewall does. */
   onGateLost: () => void = () => undefined;
+  /** An address that somebody else had added belongs to its group's lease now. */
+  onAddressTaken: () => void = () => undefined;
   readonly #config: HostConfig;
   readonly #onProblem: OnProblem;
   readonly #gate: Gate;
@@ -55,10 +57,16 @@ export class LinuxHost implements Host {
           if (error.code !== "hands_no_tool") throw error;
         }),
     });
+    const virtual = groups.flatMap(({ addresses }) => addresses);
     this.#groups = new Map(
       groups.map((group) => [
         group.group,
-        new HostedGroup(group, this.#gate, (error) => onProblem(group.group, error)),
+        new HostedGroup(group, {
+          gate: this.#gate,
+          virtual,
+          onProblem: (error) => onProblem(group.group, error),
+          onTakenOver: () => this.onAddressTaken(),
+        }),
       ]),
     );
     this.#watchdog = config.watchdog === null ? null : new Watchdog(config.watchdog);

@@ -6,7 +6,12 @@
  * waits for the gate alone: lifetimes and routes are extended in the background.
  */
 
-import { type GroupResources, ownAddresses, type RouteAnnouncement } from "../../config/host-config.js";
+import {
+  type GroupResources,
+  ownAddresses,
+  type RouteAnnouncement,
+  type VirtualAddress,
+} from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { Addresses } from "./addresses.js";
 import { Announcer } from "./announcer.js";
@@ -25,6 +30,15 @@ interface Armed {
   readonly untilMs: number;
 }
 
+/** What a group needs from the host as a whole. */
+export interface GroupHost {
+  readonly gate: Gate;
+  /** The addresses of all groups. */
+  readonly virtual: readonly VirtualAddress[];
+  readonly onProblem: (error: HostError) => void;
+  readonly onTakenOver: () => void;
+}
+
 /** An interface may disappear briefly while the network is reconfigured. Unit: ms. */
 const AWAY_MS = 3000;
 /** A granted lease is opened or renewed within half its length; after this share of it, the request went unanswered. */
@@ -32,6 +46,7 @@ const UNANSWERED_SHARE = 0.75;
 
 export class HostedGroup {
   readonly #group: GroupResources;
+  readonly #host: GroupHost;
   readonly #gate: Gate;
   readonly #onProblem: (error: HostError) => void;
   readonly #addresses: Addresses;
@@ -43,6 +58,8 @@ export class HostedGroup {
   readonly #enqueue: Enqueue = oneAtATime();
   /** What the last `open` still does behind the gate. */
   #behind: Promise<unknown> = Promise.resolve();
+  /** The search for foreign addresses, while one runs. */
+  #takingOver: Promise<void> | null = null;
   /** What was opened; null after the gate was confirmed shut. */
   #lease: RouteLease | null = null;
   /** Between the beginning of an `open` and that of a `close`. */
@@ -52,8 +69,10 @@ export class HostedGroup {
   /** An interface that is not there: since when (`performance.now()`), and what was found. Null: all are there. */
   #missing: { readonly since: number; isChecked: boolean; trouble: string | null } | null = null;
 
-  constructor(group: GroupResources, gate: Gate, onProblem: (error: HostError) => void) {
+  constructor(group: GroupResources, host: GroupHost) {
+    const { gate, onProblem } = host;
     this.#group = group;
+    this.#host = host;
     this.#gate = gate;
     this.#onProblem = onProblem;
     this.#addresses = new Addresses(ownAddresses(group));
@@ -104,7 +123,7 @@ export class HostedGroup {
     this.#isServing = true;
     void this.#try(async () => {
       await this.#addresses.adopt();
-      if (this.#isServing) this.#announcer.resume(this.#addresses.held);
+      if (this.#isServing) this.#announcer.resume(this.#addresses.present);
     });
   }
 
@@ -117,6 +136,7 @@ export class HostedGroup {
   async idle(): Promise<void> {
     await this.#enqueue(async () => {});
     await Promise.all([this.#behind, this.#addresses.idle()]);
+    await this.#takingOver;
   }
 
   /** Stops looking after addresses and routes, which stay until their lease ends. */
@@ -191,7 +211,7 @@ export class HostedGroup {
         this.#addresses.take(Number.POSITIVE_INFINITY),
         ...this.#routes.map((route) => route.keep(epoch)),
       ]);
-      if (!wasServing) this.#announcer.announce(this.#addresses.held);
+      if (!wasServing) this.#announcer.announce(this.#addresses.present);
       throwAll(refused.filter(isBlocking));
     });
   }
@@ -220,12 +240,27 @@ export class HostedGroup {
     const errors = results.flatMap((result) =>
       result.status === "rejected" ? [asHostError(result.reason)] : (result.value ?? []),
     );
+    const { present } = this.#addresses;
     // A renewal does not wait for this, and may have been overtaken by a `close`.
-    if (this.#isServing && (isNew || this.#addresses.held.length !== this.#announcer.count))
-      this.#announcer.announce(this.#addresses.held);
+    if (this.#isServing && (isNew || present.length !== this.#announcer.count))
+      this.#announcer.announce(present);
+    this.#takingOver ??= this.#takeOver(forMs).finally(() => {
+      this.#takingOver = null;
+    });
     const blocking = errors.filter(isBlocking);
     this.#report(isNew ? errors.filter((error) => !blocking.includes(error)) : errors);
     return blocking;
+  }
+
+  /** Never rejects. */
+  #takeOver(forMs: number): Promise<void> {
+    const hasLease = (): boolean => this.#isServing && this.isOpen && !this.isOverdue;
+    const onTaken = ({ address, interface: device }: VirtualAddress): void => {
+      const message = `somebody else had put ${address} on ${device}. The agent has taken it over, so it goes when the lease ends. Make sure that no network configuration or script adds it again`;
+      this.#onProblem(new HostError("hands_address_foreign", message));
+      this.#host.onTakenOver();
+    };
+    return this.#try(() => this.#addresses.takeOver(forMs, this.#host.virtual, hasLease, onTaken));
   }
 
   /** Addresses and routes. Never rejects. */
@@ -258,9 +293,9 @@ function routeOf(route: RouteAnnouncement): Route {
     : new ExabgpRoute(route.socket, route.prefix, route.nextHop);
 }
 
-/** An address added by an operator also serves, guarded by the gate; it is only reported. */
+/** A doubtful address was added all the same. */
 function isBlocking({ code }: HostError): boolean {
-  return code !== "hands_address_foreign" && code !== "hands_address_doubtful";
+  return code !== "hands_address_doubtful";
 }
 
 /** Throws one error that combines them all. */

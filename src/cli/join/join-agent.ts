@@ -4,7 +4,8 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, isMap, parseDocument } from "yaml";
-import { foreignFaults } from "../../agent/host/checks.js";
+import { describeForeign } from "../../agent/host/address-faults.js";
+import { examineForeign } from "../../agent/host/foreign-addresses.js";
 import { forgetLeft } from "../../agent/leave/record.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
@@ -67,20 +68,15 @@ export async function joinAgent(
   if (!check.ok)
     throw notReady(renderAgentCheck(check, cli.paint), `Failover waits until this agent runs${andUnits}.`);
   // A live service has its address already, and must keep it while the group is only observed.
-  const held = (
-    await Promise.all(
-      config.groups
-        .map(ownAddresses)
-        .filter(({ length }) => length > 0)
-        .map(foreignFaults),
-    )
-  ).flat();
-  for (const [{ address }] of held)
+  const virtual = config.groups.flatMap(({ addresses }) => addresses);
+  const found = await examineForeign(config.groups.flatMap(ownAddresses), virtual);
+  const expected = found.filter(({ obstacle }) => obstacle === null);
+  for (const { one } of expected)
     cli.note(
-      `This host has ${address} already. Once the group is enabled, and not before, hand it over to the agent (docs/start/first-cluster.md).`,
+      `This host has ${one.address} already. Once the group is enabled and this site is primary, the agent takes it over without a gap. Then, and not before, remove it from the network configuration.`,
     );
   for (const { what, problem } of check.host)
-    if (problem !== null && !held.some(([, { message }]) => message === problem))
+    if (problem !== null && !expected.some((one) => describeForeign(one) === problem))
       cli.note(printable(`warning: ${what}: ${problem}`));
   // At the site that serves, shutting the gate before the agent has a lease would be an outage.
   await machine.systemctl("enable", ...(offer.isStandby ? ["--now"] : []), "pointsman-fence");

@@ -137,15 +137,19 @@ test("a network that answers for a host that is gone does not keep the address f
   );
 });
 
-test("an address that a person put on is neither changed nor removed, and is reported", {
+test("an address that has to stay is neither changed nor removed, but announced and guarded", {
   skip,
 }, async (t) => {
   segment.run(1, "ip", ["addr", "add", `${V4}/32`, "dev", "eth0"]);
+  segment.run(1, "ip", ["route", "add", "192.0.2.0/24", "via", "10.77.0.254", "src", V4]);
+  const wrong = ["lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "stale"];
+  segment.run(CLIENT, "ip", ["neigh", "replace", V4, ...wrong]);
   const agent = await begin(t, 1);
   assert.match(addressesOf(1), /10\.77\.0\.50/, "after the start");
   await agent.serve({ forMs: LONG_MS });
+  await until("the client is told", () => believed(V4) === hardware(1));
   for (const slot of [1, 0, 1] as const) await agent.serve({ slot, forMs: LONG_MS, fresh: false });
-  assert.equal(agent.problems.filter(({ code }) => code === "hands_address_foreign").length, 1);
+  await agent.call("idle");
   await agent.call("close");
   await agent.call("idle");
   assert.match(addressesOf(1), /10\.77\.0\.50\/32 scope global eth0\n\s+valid_lft forever/);

@@ -20,6 +20,7 @@ export interface Call {
     | "trouble"
     | "idle"
     | "preflight"
+    | "faults"
     | "announce"
     | "hook"
     | "stop"
@@ -34,6 +35,9 @@ export interface Call {
   readonly fresh?: boolean;
   readonly order?: HookOrder;
   readonly note?: HostHandover;
+  /** For `faults`: the primary site, and where the host's files are. */
+  readonly primary?: string;
+  readonly root?: string;
 }
 
 export type Said =

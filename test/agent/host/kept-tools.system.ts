@@ -67,20 +67,23 @@ test("an address goes to the interface that has the name now, not to a renamed o
   assert.match(sh(1, `ip -brief addr show to ${V4}`), /^v0@/m);
 });
 
-test("an operator's address is left alone on an interface that was created again", { skip }, async (t) => {
+test("a host's only address is left alone on an interface that was created again", { skip }, async (t) => {
   const { sh, start } = scene(t);
   sh(1, NEW_LINK);
   const agent = await start(1, "v0");
   sh(1, `ip link del v0; ${NEW_LINK}; ip addr add ${V4}/32 dev v0`);
   await agent.serve();
+  await agent.call("idle");
   assert.match(sh(1, `ip addr show to ${V4}`), /valid_lft forever/);
 });
 
-test("an operator's address is left alone under an interface's alternative name", { skip }, async (t) => {
+test("an operator's address is recognised under an interface's alternative name", { skip }, async (t) => {
   const { sh, start } = scene(t);
-  sh(1, `ip link property add dev eth0 altname enp0s1; ip addr add ${V4}/32 dev eth0`);
-  await (await start(1, "enp0s1")).serve();
-  assert.match(sh(1, `ip addr show to ${V4}`), /valid_lft forever/);
+  sh(1, `ip link property add dev eth0 altname enp0s1; ip addr add ${V4}/24 dev eth0`);
+  const agent = await start(1, "enp0s1");
+  await agent.serve();
+  await agent.call("idle");
+  assert.doesNotMatch(sh(1, `ip addr show to ${V4}`), /valid_lft forever/);
 });
 
 test("an ip that was stopped or killed is replaced, and no opening fails", { skip }, async (t) => {

@@ -177,6 +177,19 @@ test("an interface without IPv6 costs the IPv6 address alone", { skip }, async (
   );
 });
 
+test("the route of an own IPv6 address from a router does not get the lease's lifetime", {
+  skip,
+}, async (t) => {
+  sh(
+    "ip addr flush dev eth0 scope global; ip addr add fd77::1/64 dev eth0 valid_lft 9000 preferred_lft 9000",
+  );
+  const agent = await begin(t, groupResources({ addresses: virtual(50).slice(1) }));
+  await agent.serve();
+  await agent.call("close");
+  await agent.call("idle");
+  assert.match(sh("ip -6 route show fd77::/64"), /^fd77::\/64 dev eth0 .* expires \d{4}sec .*\n$/);
+});
+
 test("an address that DHCP gave the host is not taken for one that an agent left", { skip }, async (t) => {
   sh(
     "ip addr flush dev eth0 scope global; ip addr add 10.77.0.50/24 dev eth0 valid_lft 120 preferred_lft 120",
@@ -184,6 +197,7 @@ test("an address that DHCP gave the host is not taken for one that an agent left
   const agent = await begin(t, groupResources({ addresses: virtual(50) }));
   assert.deepEqual(addressesOf(), ["10.77.0.50/24"]);
   await agent.serve({ forMs: LONG_MS });
+  await agent.call("idle");
   await agent.call("close");
   await until("the other one is gone", () => addressesOf().length === 1);
   assert.deepEqual(addressesOf(), ["10.77.0.50/24"]);

@@ -3,13 +3,14 @@
  * holds while the agent is stopped or killed can only be seen from outside. fixture.ts speaks with it.
  */
 import { createInterface } from "node:readline";
+import { AddressFaults } from "../../../src/agent/host/address-faults.js";
 import { unexpectedOwnerFaults } from "../../../src/agent/host/checks.js";
 import type { HostHandover } from "../../../src/agent/host/contract.js";
 import { LinuxHost } from "../../../src/agent/host/host.js";
 import { hostMs } from "../../../src/agent/host/route.js";
 import type { HostConfig } from "../../../src/config/host-config.js";
 import type { HookOrder } from "../../../src/core/agent/contract.js";
-import { epoch } from "../../../src/core/base/ids.js";
+import { epoch, siteId } from "../../../src/core/base/ids.js";
 import type { Call, Said } from "./fixture.js";
 
 const say = (said: Said): void => void process.stdout.write(`${JSON.stringify(said)}\n`);
@@ -54,6 +55,15 @@ async function carryOut(call: Call): Promise<unknown> {
         config.groups.flatMap(({ addresses }) => addresses),
         [],
       );
+    case "faults": {
+      const batch = new Map(config.groups.flatMap((one) => one.addresses.map((own) => [own, one] as const)));
+      const primary = call.primary === undefined ? null : siteId(call.primary);
+      const entry = { primary, held: primary === config.site ? epoch(1) : null };
+      const found = await new AddressFaults(batch, [...batch.keys()], call.root).find(() => entry);
+      return [...found.foreign, ...found.configured]
+        .map(([, { code, message }]) => `${code}: ${message}\n`)
+        .join("");
+    }
     case "trouble":
       return host.troubles().get(group);
     case "announce":
