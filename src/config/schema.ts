@@ -34,7 +34,7 @@ export const rootSchema = z.strictObject({
   cluster: describe(id, "The cluster's name. Witnesses and data directories of another cluster are refused."),
   version: describe(
     integer(1, Number.MAX_SAFE_INTEGER),
-    "Increase it with every edit. `config apply` ignores it and numbers versions itself.",
+    "In a cluster configured from files, increase it with every edit. Otherwise leave it as `config show` prints it: `config apply` numbers versions itself.",
   ),
   witnesses: describe(
     section(() => witnessesSchema),

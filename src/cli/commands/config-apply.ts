@@ -21,7 +21,10 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
     .description(
       "change the configuration: show the differences, try it from every witness, confirm, and apply",
     )
-    .argument("<file>", "the new configuration, or - for standard input; its `version` is ignored");
+    .argument(
+      "<file>",
+      "the new configuration, or - for standard input; its `version` names the version that it was copied from",
+    );
   withApplyOptions(apply, user).action(async (file: string, options: ApplyOptions) => {
     const { applyFile } = await import("../config/apply.js");
     await applyFile(file, options, cli);

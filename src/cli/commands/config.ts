@@ -19,7 +19,7 @@ export function registerConfig(program: Command, cli: Cli, user: string): void {
   const config = program.command("config").description("check, show and change the configuration");
   registerConfigCheck(config, cli);
   registerConfigSchema(config, cli);
-  registerConfigShow(config, cli);
+  registerConfigShow(config, cli, user);
   registerConfigApply(config, cli, user);
   registerConfigAllow(config, cli);
 }
@@ -100,7 +100,7 @@ function registerConfigAllow(config: Command, cli: Cli): void {
  * `pointsman config show`, `diff` and `history`: the configuration of a running cluster, and its earlier versions.
  * Adds this file's subcommands to `config`.
  */
-function registerConfigShow(config: Command, cli: Cli): void {
+function registerConfigShow(config: Command, cli: Cli, user: string): void {
   const show = config
     .command("show")
     .description("print the current configuration, as it was written")
@@ -129,14 +129,15 @@ function registerConfigShow(config: Command, cli: Cli): void {
   withClientOptions(diff).action(
     async (from: string, to: string | undefined, options: ClientOptions & { exitCode: boolean }) => {
       const { compare } = await import("../config/documents.js");
-      const { differences, effects, problem } = await withClient(options, cli.note, (client) =>
-        compare(client, from, to),
+      const { differences, effects, problem, outdated } = await withClient(options, cli.note, (client) =>
+        compare(client, from, to, user, cli.paint),
       );
       if (options.json) cli.json({ differences, effects });
       else
         cli.out(differences.length === 0 ? "no differences" : renderDifferences(differences, Infinity, ""));
       if (!options.json && effects !== undefined && effects.length > 0)
         cli.out(renderEffects(effects, Infinity, cli.paint));
+      if (outdated) cli.note(outdated);
       if (problem !== undefined) cli.note(`cannot tell the effect on the services: ${printable(problem)}`);
       if (options.exitCode && differences.length > 0) cli.finish(EXIT.refused);
     },

@@ -30,7 +30,9 @@ const POLL_MS = 100;
 export async function applyFile(file: string, options: ApplyOptions, cli: Cli): Promise<void> {
   requireAnswer(options, file === "-");
   const document = await readOrThrow(file);
-  await withClient(options, cli.note, (client) => apply(client, document, file, options, cli));
+  await withClient(options, cli.note, (client) =>
+    apply(client, document, file, { ...options, mayBeOutdated: options.ifVersion === undefined }, cli),
+  );
 }
 
 export async function applyVersion(version: number, options: ApplyOptions, cli: Cli): Promise<void> {
@@ -57,7 +59,7 @@ async function apply(
   client: AdminClient,
   document: string,
   file: string,
-  options: ApplyOptions,
+  options: ApplyOptions & { readonly mayBeOutdated?: boolean },
   cli: Cli,
 ): Promise<void> {
   const { by, reason, despiteTrial, allowInterruption, ifVersion = null, json } = options;
@@ -68,6 +70,11 @@ async function apply(
   const { baseVersion, refusal } = trial;
   const inForce = (await client.getConfig()).versions.find(({ version }) => version === baseVersion);
   say(renderTrial(trial, inForce, cli.paint));
+  if (options.mayBeOutdated && trial.differences.length > 0) {
+    const { outdatedWarning } = await import("./outdated.js");
+    const warning = await outdatedWarning(client, { file, document, by }, cli.paint);
+    if (warning !== null) cli.note(warning);
+  }
   // A dry run is useful even before `config adopt`.
   const isOnlyInFiles = refusal?.code === "config_in_files" && options.dryRun;
   if (refusal !== null && !isOnlyInFiles) {

@@ -15,9 +15,11 @@ import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import { oneLine } from "../../io/log/printable.js";
 import type { ConfigReport, ServiceEffect } from "../../protocol/admin/wire-config.js";
 import { formatProblem } from "../../schema/problem.js";
+import type { Paint } from "../../text/terminal.js";
 import { effectsOf, unwatchedAgentsFilter } from "../../witness/config/effects.js";
 import { stateUnder } from "../../witness/config/forecast.js";
 import { CliError, EXIT } from "../exit-codes.js";
+import { outdatedWarning } from "./outdated.js";
 import { readOrThrow } from "./read-text.js";
 
 interface Preview {
@@ -91,18 +93,22 @@ export async function compare(
   client: AdminClient,
   from: string,
   to: string | undefined,
-): Promise<{ readonly differences: readonly Difference[] } & Preview> {
+  by: string,
+  paint: Paint,
+): Promise<{ readonly differences: readonly Difference[]; readonly outdated?: string | null } & Preview> {
+  const isVersion = (name: string): boolean => /^\d{1,15}$/.test(name);
   const read = async (name: string): Promise<ClusterConfig> =>
-    /^\d{1,15}$/.test(name)
+    isVersion(name)
       ? configOf((await fetchConfigText(client, Number(name))).document, `version ${name}`)
       : configOf(await readOrThrow(name), name);
   if (to !== undefined) return { differences: differencesOf(await read(from), await read(to)) };
   const next = await read(from);
   const differences = differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
-  return {
-    differences,
-    ...(differences.length === 0 ? { effects: [] } : await previewEffects(client, next)),
-  };
+  if (differences.length === 0) return { differences, effects: [] };
+  const outdated = isVersion(from)
+    ? null
+    : await outdatedWarning(client, { file: from, document: await readOrThrow(from), by }, paint);
+  return { differences, outdated, ...(await previewEffects(client, next)) };
 }
 
 /** The current configuration. Throws `CliError` if the witness sent something else. */

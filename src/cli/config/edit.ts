@@ -13,6 +13,8 @@ export async function editedConfig(
   const awaited = (await client.members()).members.flatMap((one) => (one.rejoins ? one.member.witness : []));
   const { document, report } = await fetchConfigText(client, null, undefined, awaited);
   const yaml = parseDocument(document);
+  // No earlier copy has this number, so `config apply` can tell that one lacks the change (outdated.ts).
+  yaml.set("version", report.version + 1);
   edit(yaml, settingsOf(report));
   return { document: yaml.toString({ lineWidth: 0 }), baseVersion: report.version };
 }

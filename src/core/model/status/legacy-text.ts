@@ -279,3 +279,8 @@ export function isSignOfServices(text: string): boolean {
 export function mentionsServices(text: string): boolean {
   return text.includes(SERVICES_FOUND);
 }
+
+/** Whether a stored `by` is that of a caller who gave this name. With TLS, it also has the certificate's name. */
+export function isAskedBy(by: string, claimed: string): boolean {
+  return by === claimed || by.endsWith(`/${claimed}`) || by.endsWith(`(says: ${claimed})`);
+}
