@@ -60,6 +60,7 @@ export function clusterWarnings(status: StatusReport): string[] {
       `the configuration file of ${witness} differs from version ${status.configVersion}, which the cluster uses. Copy the right file to all witnesses, with a higher "version" if it is new, and restart them one by one. After a change of members, list the witnesses in it as \`pointsman members\` shows them`,
     );
   }
+  if (status.loneFile !== undefined) warnings.push(loneFileWarning(witness, status.loneFile));
   for (const { site, by, reason, sinceWallMs } of status.maintenance ?? []) {
     warnings.push(
       `site ${site} has been under maintenance since ${instant(sinceWallMs)} (${by}${reason === "" ? "" : `: ${reason}`}): no group fails over to it. When the work is done: pointsman drain-site ${site} --back`,
@@ -93,6 +94,10 @@ export function clusterWarnings(status: StatusReport): string[] {
       );
   }
   return [...warnings, ...tlsWarnings(status.tls)];
+}
+
+export function loneFileWarning(witness: string, path: string): string {
+  return `${path} on ${witness} lists no other witness, so ${witness} would found a second cluster if it lost its data. Copy \`witnesses\` from \`pointsman config show\` into that file, also in configuration management; no restart is needed`;
 }
 
 /** The warning that the answering witness's newer configuration file is not used. `refusal`: why, and what to do. */

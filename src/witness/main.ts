@@ -42,6 +42,7 @@ import { mergeWarnings } from "../schema/merge-warnings.js";
 import { type ConfigProblem, formatPath, formatProblem } from "../schema/problem.js";
 import { leaderMembersOf, refuseForwarded } from "./admin/pipeline.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
+import { LoneFile } from "./config/lone-file.js";
 import { listeningOf } from "./config/own-settings.js";
 import { storedConfig } from "./config/stored.js";
 import { acceptConfigChanges } from "./config/wiring.js";
@@ -82,7 +83,7 @@ interface Loaded {
   readonly localFile: LocalFile;
   readonly local: LocalConfig;
   /** The configuration file, or null if none was given. */
-  readonly own: (Pick<Settings, "config" | "hash"> & { readonly text: string }) | null;
+  readonly own: (Pick<Settings, "config" | "hash"> & { readonly text: string; readonly path: string }) | null;
   /** The agent that lives in this process, or null. */
   readonly agent: AgentConfig | null;
 }
@@ -190,7 +191,7 @@ async function loadOwn(configFile: string, witness: string, log: Log): Promise<L
     );
     return null;
   }
-  return { config: cluster.config, hash: cluster.hash, text };
+  return { config: cluster.config, hash: cluster.hash, text, path: configFile };
 }
 
 /**
@@ -354,12 +355,13 @@ async function run(
   const preflight = switchoverPreflightOf(self.id, runtime, actuator);
   const leaderMembers = leaderMembersOf(runtime, transport);
   const rules = new LocalRules(loaded.localFile, loaded.local, own?.config ?? null, restoredState, log);
+  const loneFile = own && new LoneFile(self.id, own, log);
   const { onMessage: onConfigMessage, ...configApi } = acceptConfigChanges(
-    { self: self.id, own, started: { config, self }, rules, runtime, drivers },
+    { self: self.id, own, started: { config, self }, rules, loneFile, runtime, drivers },
     closers,
   );
   const logins = new Logins(tls ?? null, log, await People.open(join(dataDir, "people.json")));
-  const parts = { witness, runtime, drivers, preflight, leaderMembers, logins, monoMs };
+  const parts = { witness, runtime, drivers, preflight, leaderMembers, logins, loneFile, monoMs };
   await startServers({ ...settings, ...parts, ...configApi, dataDir, localActions }, closers);
 
   runtime.post(restoredInput(restored));

@@ -98,10 +98,11 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
       }
     },
 
-    summary: async (host) => [
-      ...summaryOf(await viewOf(client), movedTo(model, host), former),
-      ...(await updateFounderFile(client, options.dir)),
-    ],
+    async summary(host) {
+      const view = await viewOf(client);
+      const remarks = await updateFounderFile(view.config, config.witnesses, options.dir);
+      return summaryOf(view, movedTo(model, host), remarks, former);
+    },
   };
 }
 
@@ -183,7 +184,9 @@ async function offerOf(
   const view = await viewOf(client);
   const members = view.status.members.map(({ member }) => member);
   // A new witness can contact only those in its file, and a learner may soon lead.
-  const { document } = await editedConfig(client, (yaml) => {
+  const { document } = await editedConfig(client, (yaml, { version }) => {
+    // It is not applied, and as a file with a higher number it could be one day.
+    yaml.set("version", version);
     for (const one of members.filter(({ role }) => role === "learner"))
       yaml.setIn(["witnesses", one.witness], entryOf(witnessConfigOf(one)));
   });
@@ -205,11 +208,12 @@ async function offerOf(
 function summaryOf(
   { config, status }: View,
   { id, peers, dns }: WitnessConfig,
+  remarks: readonly string[],
   former?: WitnessConfig,
 ): string[] {
   const { length } = config.witnesses;
   const host = hostOf(peers[0]);
-  const lines = [`${id} has joined at ${host}. ${length} witnesses vote.`];
+  const lines = [`${id} has joined at ${host}. ${length} witnesses vote.`, ...remarks];
   if (!samePeers(former?.peers ?? [], peers)) {
     const change = former === undefined ? `add ${host}` : `replace ${hostOf(former.peers[0])} with ${host}`;
     if (status.agents.length > 0)

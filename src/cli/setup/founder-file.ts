@@ -1,36 +1,80 @@
 /**
- * Keeps the witnesses up to date in the file that the guided `init` wrote. A witness whose file lists no other would
- * found a second cluster, with valid certificates, if it lost its data.
+ * Keeps the witnesses up to date in the file of a cluster that began with one. A witness whose file lists no other
+ * would found a second cluster, with valid certificates, if it lost its data.
+ *
+ * A witness may not write its own file. Where `invite` cannot either, it warns (witness/config/lone-file.ts).
  */
-import { readFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { readFile, realpath } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { parseDocument } from "yaml";
-import type { AdminClient } from "../../client/admin-client.js";
 import { parseConfig } from "../../config/config.js";
-import { fetchConfigText } from "../config/documents.js";
+import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
+import { samePeers } from "../../core/model/members.js";
+import { rewriteFile } from "../../io/files.js";
+import { entryOf } from "../join/addresses.js";
 import { movedIn } from "./guided-file.js";
-import { Machine } from "./machine.js";
+import { ETC } from "./options.js";
 
-/** The file is beside `authority`, the CA's folder. Never rejects; a failure becomes a remark. */
-export async function updateFounderFile(client: AdminClient, authority: string): Promise<string[]> {
-  const file = join(dirname(authority), "pointsman.yaml");
-  const before = await readFile(file, "utf8").catch(() => "");
-  if (movedIn(before) === undefined) return [];
-  try {
-    // The rest stays, because the file also says which hooks and secrets this machine allows.
-    const yaml = parseDocument(before);
-    const stored = parseDocument((await fetchConfigText(client, null)).document).toJS();
-    if (stored.cluster !== yaml.get("cluster")) return [];
-    yaml.set("witnesses", stored.witnesses);
-    const text = yaml.toString({ lineWidth: 0 });
-    if (parseConfig(text, file, "start").kind === "accepted") {
-      await (await Machine.open("witness", dirname(file))).install(file, text, "everyone");
-      return [];
-    }
-  } catch {
-    // The remark covers it.
+/** A file that the operator wrote is left alone once it lists this many witnesses. */
+const ENOUGH = 3;
+
+/**
+ * Looks beside `authority`, the CA's folder, and where the package keeps the file. `before`: the witnesses before the
+ * last one joined. Never rejects; resolves with remarks for the operator.
+ */
+export async function updateFounderFile(
+  config: ClusterConfig,
+  before: readonly WitnessConfig[],
+  authority: string,
+): Promise<string[]> {
+  const remarks: string[] = [];
+  const byHand = (file: string): string =>
+    `Copy \`witnesses\` from \`pointsman config show\` into ${file}, or it could found a second cluster after losing its data.`;
+  let isFound = false;
+  for (const folder of new Set([resolve(dirname(authority)), ETC])) {
+    const file = join(folder, "pointsman.yaml");
+    const text = await readFile(file, "utf8").catch(() => "");
+    const read = parseConfig(text, file, "start");
+    if (read.kind === "refused" || !isSameCluster(read.config, config)) continue;
+    isFound = true;
+    const isOurs = movedIn(text) !== undefined;
+    if (!isOurs && read.config.witnesses.length >= ENOUGH) continue;
+    const isUpdated = await update(file, text, read.config, config).catch(() => false);
+    if (!isUpdated) remarks.push(byHand(`${file}, which could not be updated`));
+    else if (!isOurs)
+      remarks.push(`${file} now lists every witness. If a tool writes that file, add them there too.`);
   }
-  return [
-    `Where \`init\` ran, copy \`witnesses\` and \`sites\` from \`pointsman config show\` into ${file}, which could not be updated.`,
-  ];
+  const [first, second] = before;
+  if (!isFound && first !== undefined && second === undefined)
+    remarks.push(byHand(`the configuration file of ${first.id}`));
+  return remarks;
+}
+
+/** Two clusters may have the same name. */
+function isSameCluster(written: ClusterConfig, { cluster, witnesses }: ClusterConfig): boolean {
+  return written.cluster === cluster && witnesses.some((one) => lists(written, one));
+}
+
+function lists({ witnesses }: ClusterConfig, { id, peers }: WitnessConfig): boolean {
+  return witnesses.some((one) => one.id === id && samePeers(one.peers, peers));
+}
+
+/** The rest stays, because the file also says which hooks and secrets this machine allows. False: it would break. */
+async function update(
+  file: string,
+  text: string,
+  written: ClusterConfig,
+  { witnesses }: ClusterConfig,
+): Promise<boolean> {
+  const yaml = parseDocument(text);
+  for (const { id } of written.witnesses)
+    if (!witnesses.some((one) => one.id === id)) yaml.deleteIn(["witnesses", id]);
+  for (const one of witnesses.filter((witness) => !lists(written, witness))) {
+    const site = written.sites.some(({ id }) => id === one.site) ? one.site : null;
+    yaml.setIn(["witnesses", one.id], entryOf({ ...one, site }));
+  }
+  const updated = yaml.toString({ lineWidth: 0 });
+  if (parseConfig(updated, file, "start").kind === "refused") return false;
+  await rewriteFile(await realpath(file), updated);
+  return true;
 }

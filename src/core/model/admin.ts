@@ -322,6 +322,8 @@ export interface StatusReport {
   readonly agents: readonly AgentHeard[];
   /** Added by the process, as the core knows no connections. Absent in the answer of an older release. */
   readonly tls?: TlsReport;
+  /** Also added by the process: the path of this witness's file, if that lists none of the other witnesses. */
+  readonly loneFile?: string;
   /** Absent: the configuration has no `notify`. */
   readonly receivers?: readonly ReceiverReport[];
   /** The sites under maintenance. Absent: none. */

@@ -354,6 +354,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   members: list(memberReport),
   groups: list(groupReport),
   tls: optional(tlsReport),
+  loneFile: optional(string),
   receivers: receiverReports,
   maintenance: missingIfEmpty(
     list(

@@ -17,6 +17,7 @@ import type { PeerMessage } from "../../core/witness/contract.js";
 import type { Logins } from "../../io/tls/logins.js";
 import type { Transport } from "../../protocol/transport/transport.js";
 import { reportTls } from "../../runtime/tls.js";
+import type { LoneFile } from "../config/lone-file.js";
 import { checkPlan, checkSwitchover, type SwitchoverPreflight } from "../preflight/switchover.js";
 import type { Runtime } from "../runtime.js";
 import type { Drivers } from "../world.js";
@@ -32,6 +33,8 @@ export interface PipelineParts {
   readonly drivers: Drivers;
   readonly preflight: SwitchoverPreflight;
   readonly leaderMembers: LeaderMembers;
+  /** Null: this witness has no configuration file. */
+  readonly loneFile: Pick<LoneFile, "path"> | null;
 }
 
 /** Maximum number of forwarded requests that are remembered. */
@@ -103,10 +106,10 @@ function revocationFacts({ runtime, logins, drivers: { transport } }: PipelinePa
   };
 }
 
-/** Adds the state of TLS to a status, because the core knows nothing about certificates. */
+/** Adds the state of TLS to a status, and that of the file, because the core knows nothing about either. */
 export function withTls(
   response: AdminResponse,
-  { config, logins, drivers, runtime }: PipelineParts,
+  { config, logins, drivers, runtime, loneFile }: PipelineParts,
 ): AdminResponse {
   if (response.kind !== "status") return response;
   return {
@@ -114,6 +117,7 @@ export function withTls(
     status: {
       ...response.status,
       tls: reportTls(config, logins, drivers.transport.machines(), runtime.state().config ?? config),
+      ...(loneFile?.path !== undefined && { loneFile: loneFile.path }),
     },
   };
 }

@@ -12,12 +12,13 @@ import { tuneEngineForChange, tuneEngineForProbes } from "../v8-settings.js";
 import type { Drivers } from "../world.js";
 import { type ChangesOptions, ConfigChanges } from "./changes.js";
 import type { LocalRules } from "./local.js";
+import type { LoneFile } from "./lone-file.js";
 import type { Started } from "./own-settings.js";
 import { Trials } from "./trials.js";
 import { tryHere } from "./try-here.js";
 import { Versions } from "./versions.js";
 
-/** How often the local file and the secrets are reread, besides before each trial. Unit: ms. */
+/** How often the files and the secrets are reread, besides before each trial. Unit: ms. */
 const READ_EVERY_MS = 10_000;
 /** Applying a large configuration pauses the witness, so non-urgent work is deferred by this long. Unit: ms. */
 const DEFER_MS = 1000;
@@ -29,6 +30,7 @@ export function acceptConfigChanges(
     readonly own: ChangesOptions["own"];
     readonly started: Started;
     readonly rules: LocalRules;
+    readonly loneFile: LoneFile | null;
     readonly runtime: Runtime;
     readonly drivers: Drivers;
   },
@@ -44,7 +46,9 @@ export function acceptConfigChanges(
   installGuard(rules);
   const timer = setInterval(() => {
     void rules.refresh();
-    if (runtime.hasStarted) void protectSecretsOf(runtime.state().config ?? started.config);
+    if (!runtime.hasStarted) return;
+    void protectSecretsOf(runtime.state().config ?? started.config);
+    void parts.loneFile?.check(runtime.state().config);
   }, READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));
   const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
