@@ -9,7 +9,7 @@ const PROPERTIES = [
   ...["Id", "LoadState", "ActiveState", "Job", "Result", "ControlGroup", "Where"],
   ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
-  ...["UnitFileState", "ProtectSystem", "ReadWritePaths"],
+  ...["UnitFileState", "ProtectSystem", "ReadWritePaths", "CapabilityBoundingSet"],
   ...["SubState", "MainPID", "Restart", "RestartUSec", "NRestarts", "RuntimeMaxUSec", "ConditionResult"],
   ...["FragmentPath", "DropInPaths", "LazyUnmount", "FinalKillSignal", "TimeoutStopFailureMode"],
   ...["StopWhenUnneeded", "RefuseManualStart", "RefuseManualStop", "SuccessAction", "FailureAction"],

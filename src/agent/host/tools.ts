@@ -3,12 +3,12 @@ import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/r
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { firstLine, HostError } from "./host-error.js";
 
-/** The package of each program, as named by Debian, its derivatives and most other distributions. */
+/** The package of each program, as Debian and its derivatives name it, and as others do if they differ. */
 export const TOOL_PACKAGES = {
-  ip: "iproute2",
-  arping: "iputils-arping",
-  ndptool: "libndp-tools",
-  ping: "iputils-ping",
+  ip: "iproute2 (iproute on RHEL)",
+  arping: "iputils-arping (iputils on RHEL and SUSE)",
+  ndptool: "libndp-tools (libndp on RHEL and SUSE)",
+  ping: "iputils-ping (iputils on RHEL and SUSE)",
 } as const;
 
 export type Tool = keyof typeof TOOL_PACKAGES;

@@ -46,6 +46,7 @@ import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
 import { checkHost } from "./agent-host.js";
+import { checkConfined } from "./confined.js";
 import { type HostFinding, warning } from "./finding.js";
 
 /** The whole result; also its JSON form. */
@@ -67,7 +68,12 @@ const ANSWER_MS = 3_000;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** Runs all checks. Findings never cause a rejection. `isFirst`: the other sites have yet to be set up. */
-export async function checkAgent(file: string, isFirst = false): Promise<AgentCheck> {
+export function checkAgent(file: string, isFirst = false): Promise<AgentCheck> {
+  return checkConfined(file, isFirst, () => checkAgentHere(file, isFirst));
+}
+
+/** The same, with the capabilities of this process. */
+export async function checkAgentHere(file: string, isFirst: boolean): Promise<AgentCheck> {
   const loaded = await loadAgentConfig(file);
   if (loaded.kind === "refused") {
     const nothing = { agent: null, site: null, host: [], witnesses: [], groups: [] };

@@ -81,7 +81,7 @@ test("an ndptool that cannot name an address is a warning", { skip }, () => {
   const ndptool = `printf '%s\\n' "ndptool [options] command" "-t --msg-type=TYPE" "-i --ifname=IFNAME"`;
   assert.match(
     check(group, { tools: { ndptool } })["program ndptool"] ?? "",
-    /^\? this version lacks the option --target: install libndp-tools 1\.8/,
+    /^\? this version lacks the option --target: install libndp-tools \(libndp on RHEL and SUSE\) 1\.8/,
   );
 });
 

@@ -70,7 +70,7 @@ function evaluate(
     return { kind: "ok", rttMs, text: `echo reply from ${host}` };
   }
   if (spawnError?.code === "ENOENT")
-    return { kind: "failed", text: "ping is not installed: install iputils-ping" };
+    return { kind: "failed", text: "ping is not installed: install iputils-ping (iputils on RHEL and SUSE)" };
   // The exit code is 1 also when the packet never left this machine; only a complaint tells that apart. Other
   // complaints, about IPv6 for example, do not keep `ping` from working.
   const unsent = /\b(?:connect|sendmsg|sendto|sending packet|local error): .*/i.exec(output)?.[0];
