@@ -17,15 +17,15 @@ const RELOAD_MS = 90_000;
 const AGENT_STOP_MS = 15_000;
 
 /**
- * `beforeStart`: by group, that command of its database. Calls `tell` with each change. Rejects with a `HostError`, or
- * with the file system's error.
+ * `beforeStart`: by group, that command of its database. Calls `tell` with each change, and resolves with whether the
+ * agent's own unit has changed. Rejects with a `HostError`, or with the file system's error.
  */
 export async function installUnits(
   config: HostConfig & { readonly dataDir: string },
   databasePaths: readonly string[],
   beforeStart: ReadonlyMap<string, readonly string[]>,
   tell: (change: string) => void,
-): Promise<void> {
+): Promise<boolean> {
   const groups = await Promise.all(
     [...servicesOf(config)].map(async ([group, services]) => ({
       group,
@@ -33,9 +33,7 @@ export async function installUnits(
       bindings: await services.bindings(),
     })),
   );
-  // Drop-ins apply in the order of their names, and this one must come after override.conf.
-  const name = `zz-pointsman-${config.cluster}.${config.agent}.conf`;
-  const fileOf = (unit: string): string => join(UNITS, `${unit}.d`, name);
+  const fileOf = (unit: string): string => join(UNITS, `${unit}.d`, dropInName(config));
   for (const { bindings } of groups) {
     const unfit =
       unfitFaults(bindings, (unit) => existsSync(fileOf(unit)))[0]?.message ?? missingMount(bindings);
@@ -73,10 +71,11 @@ export async function installUnits(
     agentLines.push(`TimeoutStopSec=${stopMs}ms`);
   }
   if (agentLines.length > 0) add(AGENT_UNIT, `[Service]\n${agentLines.join("\n")}\n`);
-  for (const [file, text] of dropIns) write(file, text, tell);
-  for (const file of readdirSync(UNITS).map((entry) => join(UNITS, entry, name))) {
-    if (dropIns.has(file) || !existsSync(file)) continue;
+  const changed: string[] = [];
+  for (const [file, text] of dropIns) if (write(file, text, tell)) changed.push(file);
+  for (const file of installedDropIns(config).filter((one) => !dropIns.has(one))) {
     rmSync(file);
+    changed.push(file);
     tell(`removed ${file}`);
   }
   await mustSucceed(["daemon-reload"], RELOAD_MS);
@@ -84,6 +83,18 @@ export async function installUnits(
     if ((await mustSucceed(["enable", FENCE_UNIT], RELOAD_MS)) !== "") tell(`enabled ${FENCE_UNIT}`);
   for (const { services } of groups)
     for (const { message } of await services.faults()) throw new HostError("hands_unit_unfit", message);
+  return changed.includes(fileOf(AGENT_UNIT));
+}
+
+/** The files that `installUnits` has added to units for this agent. */
+export function installedDropIns(config: HostConfig): string[] {
+  const entries = existsSync(UNITS) ? readdirSync(UNITS) : [];
+  return entries.map((entry) => join(UNITS, entry, dropInName(config))).filter((file) => existsSync(file));
+}
+
+/** Drop-ins apply in the order of their names, and this one must come after override.conf. */
+function dropInName({ cluster, agent }: HostConfig): string {
+  return `zz-pointsman-${cluster}.${agent}.conf`;
 }
 
 /** Binding a running unit to a mount that is not there would stop it. */

@@ -3,7 +3,7 @@
  * sockets. Under systemd that takes a transient unit. Task and answer travel in files, because a pipe to a unit needs
  * D-Bus, which servers may lack.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -36,11 +36,12 @@ export async function asRoot<Name extends keyof Tasks>(
   argument: Parameters<Tasks[Name]>[0],
 ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
   if (isUnit()) mkdirSync(LEASE_DIRECTORY, { recursive: true, mode: 0o755 });
-  const folder = mkdtempSync(join(isUnit() ? LEASE_DIRECTORY : tmpdir(), "pointsman-leave-"));
+  const folder = mkdtempSync(join(isUnit() ? LEASE_DIRECTORY : tmpdir(), "pointsman-task-"));
   try {
     writeFileSync(join(folder, "task"), JSON.stringify({ name, argument }));
-    // The task of an agent that was killed may still be running.
-    const lock = name === "describe" ? [] : ["flock", argument.config.dataDir];
+    // The task of an agent that was killed may still be running. `flock` would create a missing path as a file.
+    const { dataDir } = argument.config;
+    const lock = name === "describe" || !existsSync(dataDir) ? [] : ["flock", dataDir];
     const unit = [
       ...["systemd-run", "--quiet", "--collect", "--no-ask-password", `--unit=${basename(folder)}`],
       ...["--property=Type=oneshot", `--property=TimeoutStartSec=${TASK_SECONDS}`],

@@ -1,7 +1,8 @@
-/** The parts of a departure that need root's view of the host. They run in a process of their own (as-root.ts). */
+/** The parts of a departure or a reload that need root's view of the host. They run in a process of their own. */
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { GroupResources } from "../../config/host-config.js";
 import { openBalancer } from "../../kinds/balancers/drivers.js";
+import { reloadUnits } from "../units.js";
 import { groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { describeDatabase, releaseDatabase } from "./database.js";
 import { removeEntries } from "./file-entry.js";
@@ -121,4 +122,5 @@ export const ROOT_TASKS: {
   readonly finish: typeof finish;
   readonly reclaim: typeof reclaim;
   readonly sweep: typeof sweep;
-} = { describe, release, finish, reclaim, sweep };
+  readonly units: typeof reloadUnits;
+} = { describe, release, finish, reclaim, sweep, units: reloadUnits };

@@ -161,7 +161,10 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "config_forbidden",
         "the configuration names a program or secret that this witness's local file does not allow, so the witness will not run or send it",
       ],
-      ["config_differs", "its configuration file differs from the replicated configuration"],
+      [
+        "config_differs",
+        "its configuration file differs from the replicated configuration, or lists no other witness",
+      ],
       [
         "config_refused",
         "the leader's own configuration is newer than the replicated one but cannot be applied; the message says why, and what to do first",
@@ -204,7 +207,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
     rows: [
       [
         "reload_failed",
-        "`agent reload` could not start a new process; unless the log says that it handed over, the old one still runs",
+        "`agent reload` could not update the units, or start a new process; unless the log says that it handed over, the old one still runs",
         "correct what the log names, and reload again",
       ],
       [

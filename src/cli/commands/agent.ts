@@ -37,7 +37,7 @@ export function registerAgent(program: Command, cli: Cli): void {
   });
   const file = (): string => agent.opts<AgentOptions>().config;
   registerCheck(agent, file, cli);
-  registerReload(agent);
+  registerReload(agent, cli);
   registerFence(agent, file, cli);
   registerUnits(agent, file, cli);
 }
@@ -55,15 +55,17 @@ function registerUnits(agent: Command, file: () => string, cli: Cli): void {
     });
 }
 
-function registerReload(agent: Command): void {
+function registerReload(agent: Command, cli: Cli): void {
   agent
     .command("reload")
     .description(
-      "replace the running agent with this program and the current file, without interrupting traffic",
+      "update the units, and replace the running agent with this program and the current file, without interrupting traffic",
     )
     .action(async () => {
       const { startSuccessor } = await import("../../agent/reload.js");
       const { config, pidFile, logLevel, logFormat } = agent.opts<AgentOptions>();
+      const { setUpUnitsForReload } = await import("../setup/agent-units.js");
+      if (!(await setUpUnitsForReload(config, pidFile, (change) => cli.out(change)))) return;
       const code = await startSuccessor([
         fileURLToPath(new URL("../main.js", import.meta.url)),
         ...["agent", "--config", config, "--log-level", logLevel, "--log-format", logFormat],

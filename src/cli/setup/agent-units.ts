@@ -1,22 +1,52 @@
-/** What `agent units` does, for that command and for `join`. */
-import { openDatabases } from "../../agent/databases.js";
+/** What `agent units` does, for that command, for `join` and for `agent reload`. */
+import { findHolder } from "../../agent/agent-name.js";
+import { loadAgentFile } from "../../agent/checked-file.js";
+import { AGENT_UNIT } from "../../agent/host/database-units.js";
 import { HostError } from "../../agent/host/host-error.js";
-import { installUnits } from "../../agent/host/install-units.js";
+import { installedDropIns } from "../../agent/host/install-units.js";
+import { hasSystemd, mustSucceed } from "../../agent/host/systemctl.js";
+import { asRoot, isAgentUnit } from "../../agent/leave/as-root.js";
+import { updateUnits } from "../../agent/units.js";
 import type { AgentConfig } from "../../config/agent-file.js";
+import { messageOf } from "../../runtime/failure.js";
 import { CliError, EXIT } from "../exit-codes.js";
 
 /** Calls `tell` with each change. Throws `CliError`. */
 export async function setUpUnits(config: AgentConfig, tell: (change: string) => void): Promise<void> {
-  const paths = new Set<string>();
-  const beforeStart = new Map<string, readonly string[]>();
-  for (const [group, one] of await openDatabases(config)) {
-    if (one.beforeStart) beforeStart.set(group, one.beforeStart);
-    for (const path of [...one.writablePaths, ...((await one.pathsForCopy?.()) ?? [])]) paths.add(path);
-    await one.close();
-  }
-  await installUnits(config, [...paths], beforeStart, tell).catch((error: Error) => {
+  await updateUnits(config, tell).catch((error: Error) => {
     if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
     if (!("syscall" in error)) throw error;
     throw new CliError(EXIT.unavailable, "hands_data_unwritable", `${error.message}: run this as root`);
   });
+}
+
+/**
+ * The first part of a reload, which may run in the agent's sandbox. Resolves with false if systemd is going to repeat
+ * the reload, because a successor that started now would inherit an outdated sandbox. Throws `CliError`.
+ */
+export async function setUpUnitsForReload(
+  file: string,
+  pidFile: string | undefined,
+  tell: (change: string) => void,
+): Promise<boolean> {
+  if (!hasSystemd() || process.getuid?.() !== 0) return true;
+  const loaded = await loadAgentFile(file, pidFile);
+  // The successor reports a file with errors, and one that names no running agent.
+  if (loaded.kind === "refused") return true;
+  const { config } = loaded;
+  if (findHolder(`${config.cluster}/${config.agent}`) === null) return true;
+  const needsUnits = config.groups.some(({ services, database }) => services || database);
+  if (!needsUnits && installedDropIns(config).length === 0) return true;
+  try {
+    const { changes, isAgentChanged } = await asRoot("units", { config });
+    for (const change of changes) tell(change);
+    if (!isAgentChanged || !isAgentUnit()) return true;
+    // systemd runs the job under way once more, and whoever waits for it gets the second result.
+    await mustSucceed(["reload", "--no-block", AGENT_UNIT]);
+    tell("the agent's unit has changed, so systemd repeats the reload");
+    return false;
+  } catch (thrown) {
+    const message = `the units could not be updated, so the agent keeps running as it was: ${messageOf(thrown)}`;
+    throw new CliError(EXIT.unavailable, "reload_failed", message);
+  }
 }

@@ -1,6 +1,6 @@
 /** `agent units` and the driver of services, against real systemd on one host. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,6 +12,7 @@ import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { NetLab } from "../../support/netns.js";
+import { skipWithout } from "../../support/programs.js";
 import { always, until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 
@@ -52,12 +53,29 @@ class Machine extends Systemd {
 
   /** Writes the agent's file, and runs `agent units`. */
   tie(units: readonly string[], stopMs = 20_000, more: object = {}): Promise<string> {
+    this.list(units, stopMs, more);
+    return this.run("pointsman agent units");
+  }
+
+  /** Only writes the agent's file. */
+  list(units: readonly string[], stopMs = 20_000, more: object = {}): void {
     this.#services = JSON.stringify(units.map((unit) => ({ unit, stopMs })));
     const services = units.map((unit) => ({ unit, stop: `${stopMs}ms` }));
     const web = units.length > 0 ? { services } : { promote: { exec: ["/bin/true"] } };
     const file = { cluster: "my-shop", site: "a", witnesses: { w: "127.0.0.1:7400" }, groups: { web } };
     writeFileSync(this.#file, JSON.stringify({ ...file, ...more }));
-    return this.run("pointsman agent units");
+  }
+
+  /** No witness answers it, so units that run already are left alone. */
+  async startAgent(): Promise<void> {
+    await this.run("systemctl start pointsman-agent");
+    await until("the agent has started", () => this.run("test -s /run/pointsman-agent.pid"), {
+      timeoutMs: 60_000,
+    });
+  }
+
+  agentPid(): Promise<string> {
+    return this.run("cat /run/pointsman-agent.pid");
   }
 
   order(...orders: (number | "start" | "stop" | "faults" | "overdue")[]): Promise<string> {
@@ -87,8 +105,8 @@ class Machine extends Systemd {
   }
 }
 
-function onHost(name: string, body: (host: Machine) => Promise<void>): void {
-  test(name, { skip: skipWithoutSystemd() }, async () => {
+function onHost(name: string, body: (host: Machine) => Promise<void>, ...programs: string[]): void {
+  test(name, { skip: skipWithoutSystemd() || skipWithout(...programs) }, async () => {
     const lab = NetLab.create({ sites: 2 });
     const directory = temporaryDirectory("systemd");
     const host = await Host.boot(lab, 1, directory);
@@ -138,6 +156,86 @@ onHost("`agent units` refuses units that cannot follow the lease", async (host) 
   await assert.rejects(host.tie([WORKER]), /is needed by second.service/);
   assert.equal(await host.run("find /etc/systemd -name '*pointsman*'"), "");
 });
+
+onHost("a reload updates the units, stops none, and changes nothing if it fails", async (host) => {
+  const reload = (): Promise<string> => host.run("systemctl reload pointsman-agent");
+  const tied = (): Promise<string> => host.run("systemctl show --value -p BindsTo worker second");
+  const invocations = (): Promise<string> =>
+    host.run("systemctl show -p InvocationID,ActiveState worker second");
+  await host.run("systemctl start worker second");
+  const before = await invocations();
+  await host.tie([WORKER]);
+  await host.startAgent();
+  const first = await host.agentPid();
+  host.list([WORKER, "second.service"]);
+  await reload();
+  const [pid, both] = [await host.agentPid(), await tied()];
+  assert.notEqual(pid, first);
+  assert.equal(both.match(/pointsman-lease/g)?.length, 2);
+
+  const fails = async (why: RegExp): Promise<void> => {
+    await assert.rejects(reload());
+    assert.match(readFileSync(host.log, "utf8"), why);
+    assert.deepEqual([await host.agentPid(), await tied()], [pid, both]);
+  };
+  host.list([WORKER], 20_000, { colour: "red" });
+  await fails(/colour/);
+  host.list([WORKER, "typo.service"]);
+  await fails(/units could not be updated.*typo.service is not-found/);
+  // As at a primary. The agent is frozen, or it would open the deadline again.
+  host.list([WORKER], 20_000, { groups: { other: { services: [WORKER] } } });
+  await host.run(`kill -STOP ${pid}; echo 99999999999 > /run/pointsman-lease/my-shop.web`);
+  await fails(/no longer has group web/);
+  await host.run(`echo ${10 ** 15} > /run/pointsman-lease/my-shop.web; kill -CONT ${pid}`);
+
+  host.list([]);
+  await reload();
+  assert.equal(await tied(), "");
+  assert.equal(await invocations(), before);
+});
+
+onHost("one reload gives a new database its sandbox, and Redis's unit its drop-in", async (host) => {
+  await host.addUnits({ "redis.service": NOTING });
+  await host.run(
+    "install -d -o nobody /srv/redis /etc/cache; touch /etc/cache/redis.conf; echo x > /etc/secret",
+  );
+  host.list([]);
+  await host.startAgent();
+  const redis = {
+    ...{ data: "/srv/redis", config: "/etc/cache/redis.conf", unit: "redis", secretFile: "/etc/secret" },
+    hosts: { a: "127.0.0.1:6379", b: "127.0.0.2:6379" },
+  };
+  host.list([], 0, { groups: { web: { database: { redis } } } });
+  await host.run("systemctl reload pointsman-agent");
+  await host.run(`nsenter --mount --target ${await host.agentPid()} touch /srv/redis/written`);
+  assert.match(await host.run("systemctl show -p ExecStartPre redis"), /managed-web/);
+  assert.equal(await host.run("systemctl show --value -p NRestarts pointsman-agent"), "0");
+});
+
+onHost(
+  "`agent check` runs a program that has a file capability as the agent's unit would",
+  async (host) => {
+    // As RHEL installs mysqld.
+    await host.run(`install -d -o nobody /srv/mysql; install -D /usr/sbin/mariadbd /opt/db/mariadbd
+      setcap cap_sys_nice=ep /opt/db/mariadbd; echo x > /etc/secret`);
+    const mariadb = {
+      ...{ data: "/srv/mysql", bin: "/opt/db", secretFile: "/etc/secret" },
+      hosts: { a: "127.0.0.1:3306", b: "127.0.0.2:3306" },
+    };
+    host.list([], 0, { groups: { web: { database: { mariadb } } } });
+    const check = async (): Promise<string> =>
+      (await host.run("pointsman agent check").catch(String)).replace(/\s+/g, " ");
+    const supplied = await check();
+    assert.match(supplied, /database of web.*read_only/);
+    assert.doesNotMatch(supplied, /not permitted|capabilities of/);
+    await host.addUnits({
+      "pointsman-agent.service.d/old.conf": "[Service]\nCapabilityBoundingSet=~CAP_SYS_NICE",
+    });
+    assert.match(await check(), /database of web.*mariadbd.*Operation not permitted.*getcap/);
+  },
+  "mariadbd",
+  "setcap",
+);
 
 onHost("an order that contradicts a unit's own is found before the first start", async (host) => {
   await host.addUnits({ [WORKER]: `[Unit]\nRequiresMountsFor=${DISK}\n${NOTING}` });
