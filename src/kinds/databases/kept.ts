@@ -110,7 +110,7 @@ export class Kept {
     await mkdir(draft, { recursive: true, mode: 0o700 });
     await writeFile(join(draft, "README"), `${note}\n`);
     await fill(draft);
-    const script = 'find "$0" ! -type l -exec sync {} +; mv "$0" "$1"; sync "$1/.."';
+    const script = 'find "$0" ! -type l -exec sync -d {} +; mv "$0" "$1"; sync -d "$1/.."';
     await run(`saving ${target}`, ["sh", "-ec", script, draft, target], { signal });
     return target;
   }

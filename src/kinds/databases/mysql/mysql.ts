@@ -62,7 +62,7 @@ export const MYSQL: Dialect = {
 
   async renewOrigin(server, signal) {
     await server.halt(SHUTDOWN_MS, signal);
-    await server.shell("removing auto.cnf", "rm -f auto.cnf; sync .");
+    await server.shell("removing auto.cnf", "rm -f auto.cnf; sync -d .");
     const { origin } = await server.boot(signal);
     // A source serves a replica that is ahead under another UUID, but none that lacks a purged transaction.
     await server.sql.run(`SET GLOBAL gtid_purged = '+${origin}:1'`, signal);

@@ -7,13 +7,13 @@ export function hasOld(server: Server): Promise<boolean> {
 }
 
 export async function removeOld(server: Server): Promise<void> {
-  if (await hasOld(server)) await server.shell(`removing ${OLD}`, 'rm -rf "$1"; sync .', [OLD]);
+  if (await hasOld(server)) await server.shell(`removing ${OLD}`, 'rm -rf "$1"; sync -d .', [OLD]);
 }
 
 /** The server must be stopped. After an interruption, `hasOldFiles` keeps the rest from passing for half a copy. */
 export async function moveAside(server: Server): Promise<void> {
   await server.setMark({ role: "rebuilding", hasOldFiles: true });
-  const move = `mkdir -p ${OLD}; for f; do mv -- "$f" ${OLD}; done; sync ${OLD} .`;
+  const move = `mkdir -p ${OLD}; for f; do mv -- "$f" ${OLD}; done; sync -d ${OLD} .`;
   await server.shell("setting the old database aside", move, await server.dataFiles());
 }
 

@@ -182,7 +182,7 @@ export class Server extends Service {
 
   /** A command that writes `readOnlyFile`, unless that is there. */
   get sealCommand(): string[] {
-    const script = `[ -z "$0" ] || [ -s "$0" ] || { umask 022; printf '[mysqld]\\n%s = ON\\n' "$1" > "$0.$$" && sync "$0.$$" && mv "$0.$$" "$0" && sync "\${0%/*}"; }`;
+    const script = `[ -z "$0" ] || [ -s "$0" ] || { umask 022; printf '[mysqld]\\n%s = ON\\n' "$1" > "$0.$$" && sync -d "$0.$$" && mv "$0.$$" "$0" && sync -d "\${0%/*}"; }`;
     return ["/bin/sh", "-c", script, this.config.readOnlyFile ?? "", this.dialect.readOnly];
   }
 
@@ -232,9 +232,8 @@ export class Server extends Service {
   async setMark(mark: Mark): Promise<void> {
     const stdinText = JSON.stringify(mark);
     if (stdinText === (await this.text(MARK))) return;
-    await this.shell(`writing ${MARK}`, 'cat >"$1.new"; sync "$1.new"; mv "$1.new" "$1"; sync .', [MARK], {
-      stdinText,
-    });
+    const script = 'cat >"$1.new"; sync -d "$1.new"; mv "$1.new" "$1"; sync -d .';
+    await this.shell(`writing ${MARK}`, script, [MARK], { stdinText });
   }
 
   async dataFiles(): Promise<string[]> {

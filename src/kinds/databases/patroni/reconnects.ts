@@ -23,7 +23,7 @@ const LAPSE_SECONDS = 30;
 /** Arguments: the heartbeat's file, the settings' file, the pause, and the command that ends it. */
 const WATCH = `n=0; while grep -qsxF -D skip "$2" "$1"; do now=$(date -Ins -r "$0"); [ "$now" = "$seen" ] || n=0; seen=$now; n=$((n+1)); if [ $n -gt ${LAPSE_SECONDS} ]; then shift 2; exec "$@"; fi; sleep 1; done`;
 /** Argument: the data directory. A stale pid file may name another process. */
-const RESUME = `cd "$0" && sed -i "/^${PAUSE}/d" ${SETTINGS_FILE} && sync ${SETTINGS_FILE} && read -r pid < postmaster.pid && [ "/proc/$pid/cwd" -ef . ] && kill -HUP "$pid"`;
+const RESUME = `cd "$0" && sed -i "/^${PAUSE}/d" ${SETTINGS_FILE} && sync -d ${SETTINGS_FILE} && read -r pid < postmaster.pid && [ "/proc/$pid/cwd" -ef . ] && kill -HUP "$pid"`;
 
 export class Reconnects {
   readonly #member: Member;

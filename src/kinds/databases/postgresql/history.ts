@@ -166,7 +166,7 @@ export async function reserveTimelines(server: Server, last: number, signal: Abo
     if ((await server.text(historyFile(next))) === null)
       await server.shell(
         "reserving a timeline",
-        'dd of=pg_wal/xlogtemp.0 conv=fsync status=none; mv pg_wal/xlogtemp.0 "$1"; sync pg_wal',
+        'dd of=pg_wal/xlogtemp.0 conv=fsync status=none; mv pg_wal/xlogtemp.0 "$1"; sync -d pg_wal',
         [historyFile(next)],
         { stdinText: ABANDONED },
       );

@@ -54,7 +54,7 @@ export class Installation extends DataDirectory {
     const replace = 'dd of="pgsql_tmp.$1" conv=fsync status=none; mv -f "pgsql_tmp.$1" "$1"';
     await this.shell(
       `writing ${this.path(name)}`,
-      `${text === null ? 'rm -f "$1"' : replace}; exec sync .`,
+      `${text === null ? 'rm -f "$1"' : replace}; exec sync -d .`,
       [name],
       { stdinText: text ?? "" },
     );

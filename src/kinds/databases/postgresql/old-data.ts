@@ -91,7 +91,7 @@ export async function keepData(
       entries,
       signal,
     );
-    const script = 'cd "$0/pg_tblspc"; ln -sfT "$1" "$2"; sync .';
+    const script = 'cd "$0/pg_tblspc"; ln -sfT "$1" "$2"; sync -d .';
     await run("linking a kept tablespace", [...prefix, "sh", "-ec", script, keptIn, target, oid]);
   }
   return keptIn;

@@ -60,7 +60,7 @@ export class OwnFiles {
     await mkdir(stateDir, { recursive: true, mode: 0o700 });
     if (packedBytes >= LARGE_BYTES) await requireRoom(stateDir, packedBytes, "saving the server's logs");
     const tar = [...(await server.owner()).prefix, "tar", "-cC", server.path(), "--", ...packed];
-    const script = 'umask 077; rm -f "$0"; "$@" >"$0"; sync "$0" "$(dirname "$0")"';
+    const script = 'umask 077; rm -f "$0"; "$@" >"$0"; sync -d "$0" "$(dirname "$0")"';
     await run("saving the configuration", ["sh", "-ec", script, this.#tar, ...tar], { signal });
     return moved;
   }

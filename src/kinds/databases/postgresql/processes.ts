@@ -27,7 +27,7 @@ export function stopCommand(data: string, afterKill = ":"): string[] {
   const isStandby = `[ -e standby.signal ] && [ ! -e promote ] && [ ! -e recovery.signal ] && [ $(od -An -j16 -N4 -tu4 global/pg_control) = 5 ] && ! grep -q ${PROMOTING} standby.signal`;
   return ownersCommand(
     data,
-    `if ${isStandby}; then exit 0; fi; end() { ${KILL_SERVER}; }; end; ${afterKill}; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`,
+    `if ${isStandby}; then exit 0; fi; end() { ${KILL_SERVER}; }; end; ${afterKill}; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync -d .; fi`,
   );
 }
 

@@ -249,5 +249,5 @@ async function removeForeignLog(server: Server, signal: AbortSignal): Promise<vo
   const others = names.filter((name) => name !== newest);
   // Only a primary's crash recovery gets as far as fetching segments.
   if (others.some((name) => name.length === 24)) await server.seal(true);
-  await server.shell("removing another site's log", 'cd pg_wal; rm -f "$@"; sync .', [...others, newest]);
+  await server.shell("removing another site's log", 'cd pg_wal; rm -f "$@"; sync -d .', [...others, newest]);
 }

@@ -92,10 +92,10 @@ export class Stage {
   /** The old data must be gone. This site's own files stay. */
   async moveIntoPlace(): Promise<void> {
     const spaces = `for link in ${STAGE}/pg_tblspc/*; do from=$(readlink "$link") || continue; to=\${from%/${STAGE}*}
-      [ "$to" != "$from" ] || continue; mv "$from"/PG_* "$to"; sync "$to"; ln -sfn "$to" "$link"; done`;
+      [ "$to" != "$from" ] || continue; mv "$from"/PG_* "$to"; sync -d "$to"; ln -sfn "$to" "$link"; done`;
     const log = `if [ -d pg_wal ]; then mv ${STAGE}/pg_wal/* pg_wal/; sync -f pg_wal/; fi`;
     const rest = `rm -f ${STAGE}/server.log; for f in ${STAGE}/*; do [ -e "\${f#*/}" ] || mv "$f" .; done`;
-    await this.#server.shell("moving the copy into place", `${spaces}; ${log}; ${rest}; sync pg_tblspc`);
+    await this.#server.shell("moving the copy into place", `${spaces}; ${log}; ${rest}; sync -d pg_tblspc`);
   }
 
   async remove(): Promise<void> {

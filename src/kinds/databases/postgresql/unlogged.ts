@@ -32,13 +32,13 @@ ${DROP}
 mkdir ${SAVED}; cp global/pg_control ${CONTROL}.new; echo "$databases" >${SAVED}/list
 for d in $databases; do (
   cd "$d"; mkdir ${SAVED}; ${FILES} >${SAVED}/list
-  xargs -r ln -t ${SAVED} <${SAVED}/list; sync ${SAVED}/list ${SAVED} .
+  xargs -r ln -t ${SAVED} <${SAVED}/list; sync -d ${SAVED}/list ${SAVED} .
 ) done
-sync ${SAVED}/*; cmp global/pg_control ${CONTROL}.new; mv ${CONTROL}.new ${CONTROL}
+sync -d ${SAVED}/*; cmp global/pg_control ${CONTROL}.new; mv ${CONTROL}.new ${CONTROL}
 `;
-const PUT_BACK = `while read -r d; do (cd "$d/${SAVED}"; xargs -r ln -ft .. <list; sync ..); done <${SAVED}/list
+const PUT_BACK = `while read -r d; do (cd "$d/${SAVED}"; xargs -r ln -ft .. <list; sync -d ..); done <${SAVED}/list
 ${FIND_SERVER}; if scan; then echo "the server was started meanwhile"; exit 1; fi
-mv ${CONTROL} global/pg_control; sync global ${SAVED}`;
+mv ${CONTROL} global/pg_control; sync -d global ${SAVED}`;
 
 /** The part of restore_command that saves the tables. It always succeeds. */
 export const SAVE_UNLOGGED: string = `{ [ ! -s ${SCRIPT} ] || flock . sh -e ${SCRIPT} || :; }`;

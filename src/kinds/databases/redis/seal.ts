@@ -22,11 +22,11 @@ function prelude(config: string): string {
 }
 
 /** The include must come after every `replicaof`, also one in another included file. */
-const APPEND_INCLUDE = `[ "$(grep -iE '^\\s*(include|replicaof|slaveof)\\s' "$c" | tail -n 1)" = "$line" ] || { printf '\\n%s\\n' "$line" >> "$c"; sync "$c"; }`;
+const APPEND_INCLUDE = `[ "$(grep -iE '^\\s*(include|replicaof|slaveof)\\s' "$c" | tail -n 1)" = "$line" ] || { printf '\\n%s\\n' "$line" >> "$c"; sync -d "$c"; }`;
 
 function writeCommand(config: string, text: string): string[] {
   const script = `${prelude(config)}; ls "$c"
-    echo ${quote(text)} > "$f.$$" || { rm -f "$f.$$"; exit 1; }; sync "$f.$$"; mv "$f.$$" "$f"; sync .
+    echo ${quote(text)} > "$f.$$" || { rm -f "$f.$$"; exit 1; }; sync -d "$f.$$"; mv "$f.$$" "$f"; sync -d .
     ${APPEND_INCLUDE}`;
   return ownersCommand(dirname(config), script);
 }

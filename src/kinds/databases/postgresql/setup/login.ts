@@ -29,7 +29,7 @@ export async function storePassword(server: Server, password: string): Promise<v
   // Another instance on this host has another port, and its own password.
   const ports = new Set([server.place.site, ...server.others].map((site) => server.address(site).port));
   const starts = [...ports].map((port) => `*:${port}:*:${server.config.user}:`);
-  const script = `umask 077; { cat; [ ! -e "$0" ] || grep -vF "$1" "$0" || [ $? = 1 ]; } > "$0.new"; sync "$0.new"; mv "$0.new" "$0"`;
+  const script = `umask 077; { cat; [ ! -e "$0" ] || grep -vF "$1" "$0" || [ $? = 1 ]; } > "$0.new"; sync -d "$0.new"; mv "$0.new" "$0"`;
   const file = join(home, ".pgpass");
   await run(`writing ${file}`, [...prefix, "sh", "-ec", script, file, starts.join("\n")], {
     stdinText: starts.map((start) => `${start}${password.replace(/[:\\]/g, "\\$&")}\n`).join(""),
