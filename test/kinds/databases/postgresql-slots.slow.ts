@@ -209,3 +209,16 @@ test("a source whose slots cannot be read does not pass for one without any", NE
     /^database_caution: the slots of site a could not be read.*permission denied.*$/,
   );
 });
+
+test("a standby is advised to restart with wal_level before it synchronises slots", NEWEST, async (t) => {
+  const { a, b } = await startSites(t, BINS[18]);
+  await pair(a, b);
+  await a.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput', failover => true)");
+  await b.sql("ALTER SYSTEM SET wal_level = replica");
+  await b.pgCtl("restart");
+  const advice = /^slot feed would be lost.*: (.*)/m.exec(await faultsOf(b))?.[1];
+  assert.equal(
+    advice,
+    "add `wal_level = logical` to postgresql.conf, and restart before you turn on sync_replication_slots",
+  );
+});

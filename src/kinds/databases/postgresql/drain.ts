@@ -15,6 +15,8 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
   const { sql } = server;
   const consumers = new Consumers(server, to);
   return server.remote(server.address(to), async (standby) => {
+    // Without this program, the end of the log could not be read once the primary has stopped.
+    await server.program("pg_waldump");
     const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
     if (isWritable) {
       const behind = (why: string): DatabaseError =>

@@ -119,8 +119,9 @@ export class Installation extends DataDirectory {
           ];
     for (const directory of candidates.filter((one) => one.startsWith("/")))
       if (await stat(join(directory, name)).catch(() => null)) return join(directory, name);
+    const extra = name === "pg_waldump" ? " (on RHEL, also the package postgresql-contrib)" : "";
     throw new DatabaseError(
-      `${name} was not found${bin === null ? "" : ` in ${bin}`}: install PostgreSQL${version && ` ${version}`}, or set \`bin\` to the directory of its programs`,
+      `${name} was not found${bin === null ? "" : ` in ${bin}`}: install PostgreSQL${version && ` ${version}`}${extra}, or set \`bin\` to the directory of its programs`,
       "database_setup",
     );
   }

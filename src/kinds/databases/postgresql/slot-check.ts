@@ -69,9 +69,16 @@ export async function checkSlots(
   }
   const lacking = Object.entries(SYNC_SETTINGS).filter(([name, value]) => settings[name] !== value);
   if (lacking.length > 0) {
-    const lines = lacking.map(([name, value]) => `\`${name} = ${value}\``).join(" and ");
-    const then = settings["wal_level"] === "logical" ? "reload" : "restart";
-    report(moving, `would be lost in a move to this site: add ${lines} to postgresql.conf, and ${then}`);
+    // Early releases of PostgreSQL 17 shut down if a reload brings sync_replication_slots before that restart.
+    const needsRestart = settings["wal_level"] !== "logical";
+    const lines = lacking
+      .filter(([name]) => !needsRestart || name === "wal_level")
+      .map(([name, value]) => `\`${name} = ${value}\``);
+    const then = needsRestart ? "restart before you turn on sync_replication_slots" : "reload";
+    report(
+      moving,
+      `would be lost in a move to this site: add ${lines.join(" and ")} to postgresql.conf, and ${then}`,
+    );
   } else if (source !== undefined)
     report(
       moving.filter(({ name }) => !own.some((slot) => slot.name === name && slot.isSynced)),
