@@ -19,6 +19,7 @@ import { watchConfig } from "./checks/config.js";
 import { watchConfirmation } from "./checks/confirmation.js";
 import { watchCost } from "./checks/cost.js";
 import { watchData } from "./checks/data.js";
+import { watchRestarts } from "./checks/data-restarts.js";
 import { watchResumes } from "./checks/data-resumes.js";
 import { watchDecisions } from "./checks/decisions.js";
 import { watchDurability } from "./checks/durability.js";
@@ -288,6 +289,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   const checkServices = watchServices(world, hosts);
   watchData(world, hosts);
   watchResumes(world, hosts);
+  watchRestarts(world, hosts);
   const checkSetAside = watchSetAside(world, hosts);
   const gaps = new GapCheck(world, hosts);
   new Orders(world);

@@ -158,7 +158,7 @@ export class DatabaseJobs {
 
   #start(): string | null {
     this.database.startsWritable = false;
-    this.database.start();
+    this.database.start("agent");
     return this.database.state === "stopped" ? NO_DATA : null;
   }
 

@@ -100,7 +100,7 @@ export class MemberJobs extends DatabaseJobs {
     });
     leader.#giveUpLog();
     this.#store.leader = this;
-    this.database.start();
+    this.database.start("agent");
     if (permit === null) return;
     this.database.holdsCommits = permit.holdCommits;
     this.database.promotesAtMs = agenda.nowMs;

@@ -35,9 +35,19 @@ export interface Write {
 
 /**
  * `hung`: it does nothing until it is killed. `unreadable`: it works, but does not answer the agent. `paused`: it
- * applies nothing. `idle`: nobody writes. The rest describe its stream; only a `broken` one is closed.
+ * applies nothing. `idle`: nobody writes. `lowered`: its settings let only the agent start it read-only. The rest
+ * describe its stream; only a `broken` one is closed.
  */
-export const AILMENTS = ["hung", "unreadable", "paused", "idle", "slow", "stalled", "broken"] as const;
+export const AILMENTS = [
+  "hung",
+  "unreadable",
+  "paused",
+  "idle",
+  "lowered",
+  "slow",
+  "stalled",
+  "broken",
+] as const;
 /**
  * `full`: its disk takes no client's write. `cramped`: it is nearly full. `refusing`: somebody has made it read-only.
  * `recovering`: it neither writes nor answers, and the agent can tell.
@@ -94,6 +104,8 @@ export class Database {
   onAcknowledged: (write: Write) => void = () => undefined;
   onDiscarded: (writes: readonly Write[]) => void = () => undefined;
   onDeadline: () => void = () => undefined;
+  /** What the agent can find out about the stopped server. */
+  #stop: Pick<DataFacts, "whyStopped" | "isStartRefused"> = {};
   #untilUptimeMs = Number.POSITIVE_INFINITY;
   readonly #stopMs: number;
   #waiting: Write[] = [];
@@ -180,7 +192,8 @@ export class Database {
     const { state, log, diverged, following } = this;
     const silent = { timeline: "", position: 0, ...(diverged && { diverged }), ...this.#writeFacts };
     if (log.length === 0) return { ...silent, role: "empty" };
-    if (state === "stopped") return { ...silent, role: state, startsWritable: this.startsWritable };
+    if (state === "stopped")
+      return { ...silent, ...this.#stop, role: state, startsWritable: this.startsWritable };
     if (this.ailments.has("recovering")) return { ...silent, role: "unknown", isRecovering: true };
     if (!this.isAnswering) return { ...silent, role: "unknown", problem: "no answer" };
     const end = { timeline: log.at(-1)?.timeline ?? "", position: log.length * WRITE_BYTES };
@@ -278,9 +291,16 @@ export class Database {
     this.setbackAtMs = this.machine.agenda.nowMs;
   }
 
-  start(): void {
+  start(by: "operator" | "agent" = "operator"): void {
     if (this.state !== "stopped" || this.log.length === 0 || this.isHalfBuilt) return;
-    this.state = this.startsWritable ? "primary" : "standby";
+    if (by === "operator" && this.ailments.has("lowered") && !this.startsWritable)
+      this.#stop = { whyStopped: "a setting is too low", isStartRefused: true };
+    else this.state = this.startsWritable ? "primary" : "standby";
+  }
+
+  crash(): void {
+    this.kill();
+    this.#stop = { whyStopped: "it has crashed" };
   }
 
   kill(): void {
@@ -289,6 +309,7 @@ export class Database {
     for (const peer of this.machine.peers())
       if (peer === this || (peer.upstream === this.site && this.reaches(peer))) peer.#disconnect();
     this.state = "stopped";
+    this.#stop = {};
     this.stops++;
     this.promotesAtMs = null;
     this.ailments.delete("hung");

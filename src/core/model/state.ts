@@ -223,6 +223,8 @@ export interface GroupState {
   readonly formerSources?: readonly FormerSource[];
   /** Each site's latest reported finding (`toldFindings` is the stored name). */
   readonly toldFindings?: readonly ReportedFinding[];
+  /** The ids of the latest restarts of its databases that are in the history. */
+  readonly recordedRestarts?: readonly string[];
   /** The worst first. Absent: none. */
   readonly agentFaults?: readonly AgentFault[];
   /** Absent: its primary's gate has never shut outside a switch. */

@@ -35,6 +35,7 @@ import { observe, stale } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { configAdopt } from "./config-versions.js";
 import { changeData } from "./database/apply-data.js";
+import { restarted } from "./database/apply-restart.js";
 import { compared, resumed } from "./database/loss-claims.js";
 import { withNotices } from "./notices.js";
 import { freshSessions, outcomeOf, recall, refusedOutcome, remember } from "./sessions.js";
@@ -161,6 +162,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return compared(state, command);
     case "resumed":
       return resumed(state, command);
+    case "restarted":
+      return restarted(state, command);
     case "gap":
       return gap(state, stamp, command);
     case "panel":

@@ -40,6 +40,8 @@ type Internal =
   | "writeFailure"
   | "isRecovering"
   | "needsUpkeep"
+  | "whyStopped"
+  | "isStartRefused"
   | "disk"
   | "whyAsynchronous";
 

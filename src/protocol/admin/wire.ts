@@ -233,6 +233,7 @@ const groupState = message<
     | "rejoins"
     | "formerSources"
     | "toldFindings"
+    | "recordedRestarts"
     | "agentFaults"
     | "recordedGaps"
     | "formerTtl"

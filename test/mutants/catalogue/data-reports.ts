@@ -8,6 +8,10 @@ function bug(id: string, what: string, breaks: string, name: string, ...edits: E
   return { id, what, from: "own", breaks, needs: "dataLoss", scenario, edits };
 }
 
+function restartBug(id: string, what: string, breaks: string, name: string, edit: Edit): Mutant {
+  return { ...bug(id, what, breaks, name, edit), scenario: { file: "sim/data-restarts", name } };
+}
+
 export const DATA_REPORTS: readonly Mutant[] = [
   bug(
     "Z50",
@@ -82,5 +86,26 @@ export const DATA_REPORTS: readonly Mutant[] = [
     TOLD,
     "proves nothing",
     witness("leases/data-records", "(isKept || ", "(true || "),
+  ),
+  restartBug(
+    "Z93",
+    "a database's restart is recorded with every report",
+    "S12 RestartToldOnce",
+    "in the history once",
+    stateMachine("database/apply-restart", "[...recordedRestarts, id]", "[]"),
+  ),
+  restartBug(
+    "Z94",
+    "a server that the agent has stopped itself counts as restarted",
+    "S12 RestartToldOnce",
+    "in the history once",
+    agent("database/restarts", "isByOthers || ", "true || "),
+  ),
+  restartBug(
+    "Z95",
+    "commits that hang because a job fails are blamed on the witnesses",
+    "S7 NotServedIsTrue",
+    "not on the witnesses",
+    agent("database/writes", "syncFailure !== undefined", "false"),
   ),
 ];

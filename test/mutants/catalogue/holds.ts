@@ -1,5 +1,5 @@
 /** Family L: holds that end too early, too late, or with side effects. */
-import { type Edit, type Mutant, model, plan, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, type Mutant, model, plan, stateMachine, witness } from "../mutant.js";
 
 const RULES = "core/state-machine/hold";
 const CLUSTER = "sim/hold";
@@ -82,6 +82,18 @@ const ROWS: readonly (readonly [what: string, edit: Edit, file: string, name: st
     witness("views/held-restarts", "heldMs + REPORT_MS", "Infinity"),
     "sim/data-restarts",
     "still down",
+  ],
+  [
+    "a restore under a hold pages",
+    witness("views/held-restarts", " && !isHeld)", ")"),
+    "sim/data-restarts",
+    "a restore under a hold",
+  ],
+  [
+    "a start that fails on a lowered setting is left to the operator",
+    agent("database/database", "facts.isStartRefused &&", "false &&"),
+    "sim/data-restarts",
+    "a lowered setting",
   ],
 ];
 

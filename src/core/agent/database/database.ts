@@ -17,6 +17,7 @@ import {
   type DataFacts,
   type DataReply,
   mayBeWritable,
+  reportedFacts,
   type SourceReading,
   type WriteFailure,
 } from "../../model/database/data.js";
@@ -46,6 +47,7 @@ import {
 } from "./leave.js";
 import { PlanStep } from "./plan-step.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
+import { Restarts } from "./restarts.js";
 import {
   type DatabaseEvent,
   type DatabaseState,
@@ -57,7 +59,7 @@ import {
 } from "./state.js";
 import { SyncedSites } from "./synced-sites.js";
 import { TIMEOUT_MS, Upstream } from "./upstream.js";
-import { DataWrites, waitForStandby } from "./writes.js";
+import { DataWrites, knownCause, waitForStandby } from "./writes.js";
 
 /** What the rest of the agent knows about the group. */
 export interface DataLeaseState {
@@ -108,6 +110,7 @@ export class Database {
   readonly #synced: SyncedSites;
   readonly #check: PromotionCheck;
   readonly #upstream: Upstream;
+  readonly #restarts: Restarts;
   readonly #confirmations = new Confirmations();
   readonly #downtime = new Downtime();
   readonly #step = new PlanStep();
@@ -139,6 +142,7 @@ export class Database {
     this.#synced = new SyncedSites(self.site, self.incarnation);
     this.#check = new PromotionCheck(self.group, self.site, this.#state.kind === "unmanaged");
     this.#upstream = new Upstream(self.site);
+    this.#restarts = new Restarts(self.incarnation);
   }
 
   get #known(): Known {
@@ -204,11 +208,15 @@ export class Database {
   get trouble(): string | null {
     if (this.#reply?.held == null || !this.#reply.serve) return null;
     if (!this.blocksClients) return this.#writes.trouble;
-    const jobs = this.#jobs;
     if (this.#check.behind !== undefined)
       return describeBehind(this.#check.behind, this.#self.group, this.#self.site);
-    const failure = jobs.failureOf("inspect") ?? jobs.failureOf("promote") ?? jobs.failureOf("sync");
+    const failure = this.#promotionFailure;
     return failure === undefined ? this.#writes.trouble : `the database cannot be made writable: ${failure}`;
+  }
+
+  get #promotionFailure(): string | undefined {
+    const jobs = this.#jobs;
+    return jobs.failureOf("inspect") ?? jobs.failureOf("promote") ?? jobs.failureOf("sync");
   }
 
   get faults(): readonly HostFault[] {
@@ -220,7 +228,8 @@ export class Database {
   }
 
   claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
-    const { writeFailure: _, isRecovering: _recovering, needsUpkeep: _upkeep, ...facts } = this.#facts;
+    const facts = reportedFacts(this.#facts);
+    const restart = this.#restarts.claim(monoMs);
     const { unwritable } = this.#writes;
     const { resumedWithout } = this.#check;
     const verified = this.#verified;
@@ -238,6 +247,7 @@ export class Database {
         ...(behind &&
           source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
         ...(resumedWithout && { resumedWithout }),
+        ...(restart && { restart }),
         ...(this.#confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),
       },
@@ -333,6 +343,11 @@ export class Database {
     const job = this.#jobs.running;
     const isByOthers = before !== UNREAD && !mayStopServer(job) && !this.#mayHaveGivenUp;
     this.#downtime.onRead(role, monoMs, { isPromoting: job?.kind === "promote", isByOthers });
+    // The history has the gate's gap for a stop at the deadline.
+    const isOverdue = this.#state.kind === "leased" && monoMs >= this.#state.untilMonoMs;
+    this.#restarts.onRead(facts, monoMs, this.#downtime.isStoppedByOthers && !isOverdue, job);
+    // Whoever has tried to start the server is not restoring it, so the agent need not wait, even under a hold.
+    if (facts.isStartRefused && this.#check.behind === undefined) this.#downtime.handTo("agent");
     if (facts.isRecovering) this.#last.onReadOnly(monoMs - ageMs);
     if (role === "unknown") return;
     if (role === "primary" || role === "standby") this.#jobs.forget("start");
@@ -368,8 +383,11 @@ export class Database {
   /** Why the database takes no writes although it should. */
   #writeFailure(facts: DataFacts): WriteFailure | undefined {
     const shouldWrite = this.#isSource && this.#reply?.held != null && facts.member !== "spare";
-    const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
-    if (shouldWrite) return failure ?? (facts.isRecovering ? RECOVERING : undefined);
+    const syncFailure = this.#synced.request === null ? this.#jobs.failureOf("sync") : undefined;
+    const failure =
+      facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data, syncFailure);
+    if (shouldWrite)
+      return failure ?? (facts.isRecovering ? RECOVERING : knownCause(facts, this.#promotionFailure));
     const isObserved = this.#state.kind === "unmanaged" && this.#data?.source === undefined;
     // An observed primary is never moved, so no failure counts as a storage error.
     return isObserved && facts.role === "primary" ? failure && { ...failure, isStorage: false } : undefined;

@@ -9,17 +9,37 @@ const GIVE_WAY_MS = 5000;
 /** The most that a gap between readings counts for. In a longer gap the agent was paused, and saw nothing. Unit: ms. */
 const GAP_MAX_MS = 1000;
 
-/** The failure of a primary whose commits wait for a standby that it does not have. */
+/**
+ * The failure of a primary whose commits wait for a standby that it does not have. `syncFailure`: the witnesses have
+ * recorded that, and this is why the wait has not ended nevertheless.
+ */
 export function waitForStandby(
   { awaitsStandby }: DataFacts,
   missed: readonly SiteId[],
   data: DataReply | undefined,
+  syncFailure: string | undefined,
 ): WriteFailure | undefined {
   if (!awaitsStandby && missed.length === 0) return undefined;
+  if (syncFailure !== undefined && !data?.isStrict)
+    return withCause("its agent cannot end the wait of commits for a standby", syncFailure);
   const why = data?.isStrict
     ? "commits wait for a standby, because of `data.strict`: bring one back, or apply `strict: false`"
     : "commits wait for a lost standby until the witnesses have recorded its loss: bring back either";
   return { why, isStorage: false };
+}
+
+/** Why the source is not writable, if its server has said why it stopped, or a job why it failed. */
+export function knownCause(
+  { role, holdsCommits, whyStopped }: DataFacts,
+  jobFailure: string | undefined,
+): WriteFailure | undefined {
+  if (role === "stopped") return withCause("it is not running", jobFailure ?? whyStopped);
+  if (role === "standby") return withCause("it is read-only", jobFailure);
+  return holdsCommits ? withCause("its commits are held back", jobFailure) : undefined;
+}
+
+function withCause(effect: string, cause: string | undefined): WriteFailure | undefined {
+  return cause === undefined ? undefined : { why: cutFaultText(`${effect}: ${cause}`), isStorage: false };
 }
 
 export class DataWrites {

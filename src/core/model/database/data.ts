@@ -17,6 +17,8 @@ export const DATA_TARGET = "database state";
 export const REJOIN_WAITS = "rejoin_waits";
 /** The code of the primary's fault while another server streams under a standby's name. */
 export const STANDBY_IMPOSTOR = "standby_impostor";
+/** The code of the fault that a server's configuration has an error. It stops no switch, but people must hear of it. */
+export const CONFIG_BROKEN = "database_config";
 /** A rejoin saves and discards up to this many transactions without asking. Only `DataSource.covers` raises it. */
 export const DISCARD_MAX = 10;
 /** How long a host may take to stop its database after the lease has ended. Unit: ms. */
@@ -64,6 +66,10 @@ export interface DataFacts {
   readonly problem?: string;
   /** Role `unknown`: the database is recovering from a crash. It takes no writes now, but may at any moment. */
   readonly isRecovering?: true;
+  /** Role `stopped`: the failure that ended the server or its last start, in its own words if it gave any. */
+  readonly whyStopped?: string;
+  /** Role `stopped`: somebody has tried to start the server, and only the agent can, because it starts read-only. */
+  readonly isStartRefused?: true;
   /** The database answers, and its driver has work for an `upkeep` job. */
   readonly needsUpkeep?: true;
   /** Absent: this is the only server at its site. */
@@ -101,7 +107,24 @@ export interface DataFacts {
 }
 
 /** The part of a reading that leaves the agent. */
-type ReportedFacts = Omit<DataFacts, "writeFailure" | "isRecovering" | "needsUpkeep">;
+type ReportedFacts = Omit<
+  DataFacts,
+  "writeFailure" | "isRecovering" | "needsUpkeep" | "whyStopped" | "isStartRefused"
+>;
+
+export function reportedFacts(facts: DataFacts): ReportedFacts {
+  const { writeFailure: _, isRecovering: _recovering, needsUpkeep: _upkeep, ...rest } = facts;
+  const { whyStopped: _why, isStartRefused: _refused, ...reported } = rest;
+  return reported;
+}
+
+/** The agent has started a server that had crashed, or that somebody else had stopped. */
+export interface Restart {
+  /** Unique among the group's restarts. */
+  readonly id: string;
+  /** Why the server had stopped. */
+  readonly why: string;
+}
 
 export interface WriteFailure {
   /** The reason, in the server's own words if it gives any. */
@@ -225,6 +248,12 @@ export interface RejoinRequest {
   readonly discard?: string;
 }
 
+export interface RestartedCommand extends Restart {
+  readonly kind: "restarted";
+  readonly group: string;
+  readonly site: SiteId;
+}
+
 export type DataCommand =
   /** `branches`: a new source's history, in case it is lost and restored before its first reading is heard. */
   | ({ readonly kind: "synced"; readonly group: string; readonly branches?: readonly Branch[] } & SyncRequest)
@@ -264,6 +293,8 @@ export interface DataClaim {
   readonly behind?: Pick<Behind, "branches" | "why"> & { readonly epoch: Epoch };
   /** The log that the database lacked when it last resumed as the source. Reported until its next rejoin. */
   readonly resumedWithout?: MissingLog;
+  /** The agent's last restart of the server, while that is recent. */
+  readonly restart?: Restart;
   /** This standby has less than it confirmed, according to the source. */
   readonly disputes?: boolean;
   /** Absent: the agent is of an older release, which would ignore `data.strict`. */

@@ -214,6 +214,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     isIntact: since(15, optional(flag)),
   },
   resumed: { group: text, site: text, id: text, bytes: count },
+  restarted: { group: text, site: text, id: text, why: text },
   gap: {
     group: text,
     site: text,
@@ -326,6 +327,7 @@ const command = union<Command>(COMMAND_FIELDS, {
   left: 14,
   leave_remark: 15,
   resumed: 15,
+  restarted: 15,
 });
 
 /** Everything that a log entry may hold. Paths within a command start with its kind, the others with `envelope`. */

@@ -14,7 +14,7 @@ import type { LeaveCommand } from "../agents/leave.js";
 import type { RefusalCode } from "../code.js";
 import type { ClusterConfig } from "../config.js";
 import type { ConfigAdopt, ConfigChange } from "../config-change.js";
-import type { DataCommand, DataLoss } from "../database/data.js";
+import type { DataCommand, DataLoss, RestartedCommand } from "../database/data.js";
 import type { ResumedCommand } from "../database/resumed.js";
 import type { ComparedCommand } from "../database/set-aside.js";
 import type { MaintenanceCommand } from "../maintenance.js";
@@ -59,6 +59,7 @@ export type Command =
   | DataCommand
   | ComparedCommand
   | ResumedCommand
+  | RestartedCommand
   | GapCommand
   | AgentCommand
   | LeaveCommand
@@ -244,6 +245,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "retire",
   "compared",
   "resumed",
+  "restarted",
   "gap",
   "grant",
   "close",

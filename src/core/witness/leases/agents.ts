@@ -60,6 +60,7 @@ export class Agents {
     this.failsafeMembers.update();
     this.#dataRecords.proposeCompared();
     this.#dataRecords.proposeResumed();
+    this.#dataRecords.proposeRestarted();
     this.#retirement.update();
     this.#dataRecords.proposeSynced();
     this.#dataRecords.proposeReached();

@@ -10,6 +10,7 @@ import {
   INTACT_VERSION,
   logVersionOf,
   REACHED_VERSION,
+  RESTARTED_VERSION,
   RESUMED_VERSION,
   SET_ASIDE_VERSION,
 } from "../../model/log/log-version.js";
@@ -87,6 +88,21 @@ export class DataRecords {
         if (missing === undefined || isReported(current, { site, id: missing.id })) continue;
         if (!this.#context.isProposed(key))
           this.#context.propose(key, { kind: "resumed", group: group.id, site, ...missing });
+      }
+    }
+  }
+
+  /** Logs each restart of a database by its agent, once. */
+  proposeRestarted(): void {
+    if (logVersionOf(this.#context.state) < RESTARTED_VERSION) return;
+    for (const group of this.#data.groups) {
+      const { recordedRestarts = [] } = lookup(this.#context.state.groups, group.id) ?? {};
+      const key = `restarted ${group.id}`;
+      for (const { site } of group.sites) {
+        const restart = this.#data.currentClaimAt(group, site)?.restart;
+        if (restart === undefined || recordedRestarts.includes(restart.id)) continue;
+        if (!this.#context.isProposed(key))
+          this.#context.propose(key, { kind: "restarted", group: group.id, site, ...restart });
       }
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Recognises the restart of a primary database under a hold, which should neither page nor end in a failover.
+ * Recognises the restart or restore of a primary database under a hold, which should neither page nor fail over.
  *
  * It only delays what the leader would do, for a bounded time, and only while the database's agent reports no damage.
  */
@@ -77,7 +77,9 @@ export class HeldRestarts {
     if (monoMs - restart.failingMs > settleMs) this.#restarts.delete(group.id);
     else this.#restarts.set(group.id, restart);
 
-    const isDamaged = role === "empty" || claim.behind || claim.unwritable?.isStorage || disk?.hasFailed;
+    // Going back in time is the purpose of a restore under a hold.
+    const hasLostData = role === "empty" || (claim.behind !== undefined && !isHeld);
+    const isDamaged = hasLostData || claim.unwritable?.isStorage || disk?.hasFailed;
     return !isDamaged && monoMs < endOf(restart, settleMs);
   }
 }

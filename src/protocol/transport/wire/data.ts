@@ -10,6 +10,7 @@ import {
   type Follower,
   MEMBER_STATES,
   type RejoinRequest,
+  type Restart,
   type SourceReading,
   type SyncRequest,
 } from "../../../core/model/database/data.js";
@@ -104,6 +105,7 @@ export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
   rejoinFailure: optional(text),
   behind: optional(message<NonNullable<DataClaim["behind"]>>({ epoch: epochCount, branches, why: text })),
   resumedWithout: optional(message<MissingLog>({ id: text, bytes: count })),
+  restart: optional(message<Restart>({ id: text, why: text })),
   knowsStrict: optional(flag),
   disputes: optional(flag),
   verified: optional(

@@ -27,3 +27,14 @@ test("a crash just after the hold, or a later restart, is not excused", () => {
   assert.equal(excusesStop(1500, "stopped"), false);
   assert.equal(excusesStop(2500, "standby"), false);
 });
+
+test("a database that has gone back in time is excused only while the hold lasts", () => {
+  const shop = { mode: "hold", plan: { status: "done" }, source: { site: "a" } };
+  const claim = { facts: { role: "standby" }, behind: { why: "it lacks 1 MB" } };
+  const context = { monoMs: 0, state: { groups: { shop } } };
+  const restarts = new HeldRestarts(context as never, { currentClaimAt: () => claim } as never);
+  const isExcused = (): boolean => restarts.isRestarting({ id: "shop", sites: [] } as never, true);
+  assert.equal(isExcused(), true);
+  shop.mode = "automatic";
+  assert.equal(isExcused(), false);
+});
