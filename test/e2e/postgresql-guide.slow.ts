@@ -19,6 +19,7 @@ import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 import { skipWithoutSystemd } from "./harness/tickets/systemd.js";
 
 const TEMPLATE = "/lib/systemd/system/postgresql@.service";
+const CONF = "/etc/postgresql/15/main/postgresql.conf";
 const AGENT_FILE = "/etc/pointsman/agent.yaml";
 /** An agent must restart within a lease, even on a busy machine. */
 const LEASE_MS = 8000;
@@ -246,6 +247,46 @@ scene(
   },
 );
 
+const RESTORE_STEPS = /To restore the primary to a point in time.*?\n\n(.*?)\n\n/s.exec(GUIDE)?.[1] ?? "";
+
+scene(
+  "the guide's restore to a point in time raises no alarm",
+  { data: DATA, database: DATABASE, more: { a: `${SPACE}\n${PGBACKREST}`, b: SPACE } },
+  async (operator) => {
+    const a = operator.on.systemd("a");
+    const [hold = "", restore = "", status = "", accept = "", discard = "", resume = ""] = [
+      ...RESTORE_STEPS.matchAll(/`(.*?)`/g),
+    ].flatMap(([, line = ""]) => (line.includes(" ") ? line : []));
+    const says = (pattern: RegExp): Promise<unknown> =>
+      until(
+        `status says ${pattern}`,
+        async () => pattern.test((await operator.on.command("c", status.split(" ").slice(1))).stdout),
+        { everyMs: 1000, timeoutMs: 60_000 },
+      );
+    const target = await operator.sql("a", "select now()");
+    await operator.sql(
+      "a",
+      "do 'begin for n in 1..200 loop insert into orders values (-n); commit; end loop; end'",
+    );
+
+    await operator.type(hold);
+    await a.run(`systemctl stop postgresql@15-main
+      su - postgres -c "${restore.replace(/'.*'/, `'${target}'`)}"
+      systemctl start postgresql@15-main`);
+    await says(/gone\s+back\s+in\s+time/);
+    assert.equal(await operator.sql("a", "select pg_is_in_recovery()"), "t");
+    // An outage is reported once it has lasted 10 s.
+    await operator.survives("a", "sleep 3");
+    await operator.type(accept);
+    await operator.writes("a");
+    await says(/--discard/);
+    await operator.type(discard);
+    await operator.type(resume);
+    await operator.settled("a");
+    assert.doesNotMatch(await operator.type("pointsman history shop"), /on hold \(restore\); |not served/i);
+  },
+);
+
 scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }, async (operator, t) => {
   const { on } = operator;
   const a = on.systemd("a");
@@ -276,6 +317,29 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
     await operator.writes("a");
     await on.systemd("b").run("! pgrep -x postgres");
     await on.systemd("b").run("systemctl start postgresql@15-main");
+  });
+  await act(
+    t,
+    "it gets a lowered max_connections, and the history says why the agent started it",
+    async () => {
+      await a.run(`echo 'max_connections = 90' >> ${CONF}; systemctl restart postgresql@15-main || :`);
+      await operator.writes("a");
+      assert.equal(await operator.sql("a", "show max_connections"), "90");
+      await until("the history has it", async () =>
+        /restarted the database.*max_connections = 90/s.test(await operator.type("pointsman history shop")),
+      );
+    },
+  );
+  await act(t, "from its sandbox, the agent disables a typo that would make commits hang", async () => {
+    const standby = on.systemd("b");
+    await until("commits wait for b", async () =>
+      /pointsman_b/.test(await operator.sql("a", "show synchronous_standby_names")),
+    );
+    await a.run(`echo 'work_men = 8MB' >> ${CONF}`);
+    await standby.run("systemctl stop postgresql@15-main");
+    await operator.writes("a");
+    await a.run(`grep -x '# disabled by Pointsman: work_men = 8MB' ${CONF}; sed -i /work_men/d ${CONF}`);
+    await standby.run("systemctl start postgresql@15-main");
   });
   await act(t, "with a restore_command, it keeps its unlogged tables", async () => {
     await operator.sql("a", "create unlogged table cache as select 1");

@@ -7,6 +7,8 @@ export const DATABASE_CODES = {
     "the new site's database is not keeping up or lacks confirmed writes, or the primary's has gone back in time",
   database_caution:
     "a caution: something in the database would not survive a move or a restart; it may be intended, so it changes no exit code",
+  database_config:
+    "a configuration file of PostgreSQL has an error, so it would not start again, or has a line that the agent has disabled for its error",
   database_disk:
     "a disk with the database's data or log is filling up, full or read-only, or cannot be examined: make room, or repair it",
   database_diverged: "a rejoin would discard data, and waits for your decision (see `rejoin_waits`)",

@@ -49,9 +49,29 @@ export function ownersCommand(directory: string, script: string): string[] {
   return ["/bin/sh", "-c", asOwner, directory, "/bin/sh", "-c", `cd "$0" || exit; ${script}`];
 }
 
+async function isInUnit(): Promise<boolean> {
+  return process.env["INVOCATION_ID"] !== undefined && (await exists("/run/systemd/system"));
+}
+
+/** Wraps a brief command that writes where the agent's unit may not, such as in /etc. Its output may be lost. */
+export async function outsideSandbox(command: readonly string[]): Promise<readonly string[]> {
+  if (!(await isInUnit())) return command;
+  // systemd would expand variables itself.
+  const words = command.map((word) => word.replaceAll("$", () => "$$"));
+  return ["systemd-run", "--quiet", "--collect", "-p", "Type=oneshot", ...words];
+}
+
+/** The end of what a unit has logged since that wall-clock time; empty without a unit or a journal. */
+export async function journalOf(unit: string | null, sinceMs: number): Promise<string> {
+  if (unit === null) return "";
+  const since = `--since=@${Math.floor(sinceMs / 1000)}`;
+  const command = ["journalctl", "--quiet", "--output=cat", "--lines=50", since, `--unit=${unit}`];
+  return run("journalctl", command, { timeoutMs: 3000 }).catch(() => "");
+}
+
 /** Wraps a command that forks a server, so that the server has neither the agent's priority nor its lifetime. */
 export async function detached(start: readonly string[], killSignal: NodeJS.Signals): Promise<string[]> {
-  if (process.env["INVOCATION_ID"] === undefined || !(await exists("/run/systemd/system"))) {
+  if (!(await isInUnit())) {
     const script = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; exec nice -n "$0" "$@"';
     return ["sh", "-c", script, `${Math.max(0, -getPriority())}`, ...start];
   }

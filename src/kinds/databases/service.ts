@@ -2,11 +2,12 @@
 import { join } from "node:path";
 import { isVisible } from "../../io/exec/search-path.js";
 import { exists } from "../../io/files.js";
+import { oneLine } from "../../io/log/printable.js";
 import type { ServerConfig } from "./contract.js";
 import { DataDirectory } from "./directory.js";
 import { DatabaseError } from "./error.js";
 import { poll } from "./poll.js";
-import { detached, killScript, run, stopUnit } from "./programs.js";
+import { detached, journalOf, killScript, run, stopUnit } from "./programs.js";
 
 export interface Product {
   readonly name: string;
@@ -63,7 +64,14 @@ export class Service extends DataDirectory {
       unit === null
         ? await detached([...(await this.owner()).prefix, ...(await command())], "SIGTERM")
         : ["systemctl", "--no-ask-password", "restart", unit];
-    await run(`starting ${this.product.name}`, start, { signal });
+    const startedAtMs = Date.now();
+    await run(`starting ${this.product.name}`, start, { signal }).catch(async (error: Error) => {
+      // systemctl says only that the start has failed. The server's first errors are the cause of its later ones.
+      const journal = signal.aborted ? "" : await journalOf(unit, startedAtMs);
+      const logged = journal.match(/^.*\b(ERROR|FATAL)\b.*/gm)?.slice(0, 2);
+      if (logged === undefined) throw error;
+      throw new DatabaseError(`${this.product.name} did not start: ${oneLine(logged.join(" "), 300)}`);
+    });
   }
 
   /** Ends the server, cleanly if `graceMs` is enough. */

@@ -8,6 +8,7 @@ import { oneLine } from "../../../io/log/printable.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
+import { configFaults } from "../postgresql/config-errors.js";
 import { writablePaths } from "../postgresql/driver.js";
 import { inspect } from "../postgresql/history.js";
 import { abandonedSlots, describeSlots } from "../postgresql/leave.js";
@@ -185,8 +186,9 @@ export class Patroni extends Driver implements Database {
     }
   }
 
-  check(): Promise<readonly HostFault[]> {
-    return check(this.#member, this.#config, this.#reader.session);
+  async check(): Promise<readonly HostFault[]> {
+    const faults = await check(this.#member, this.#config, this.#reader.session);
+    return [...(await configFaults(this.#member, this.#reader.session)), ...faults];
   }
 
   describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {

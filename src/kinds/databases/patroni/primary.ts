@@ -26,18 +26,12 @@ const UNKNOWN_VIEW = { lock: "unknown", isPaused: "unknown" } as const;
 
 /** postgresql.auto.conf overrides Patroni's own setting, which applies again afterwards. */
 export async function setHold(member: Member, isHeld: boolean, signal: AbortSignal): Promise<void> {
-  const { sql } = member;
-  const isLoaded = async (): Promise<boolean> => ((await sql.run(NAMES, signal)) === HOLD) === isHeld;
-  if (await isLoaded()) return;
+  if (((await member.sql.run(NAMES, signal)) === HOLD) === isHeld) return;
   if (isHeld)
     return member.apply({ synchronous_standby_names: HOLD }, signal).then(() => proveWait(member, signal));
   await storeSettings(member, { synchronous_standby_names: null });
-  await sql.run("SELECT pg_reload_conf()", signal);
-  if (!(await poll(isLoaded, signal, 5000)))
-    throw new DatabaseError(
-      "PostgreSQL does not reload: look for errors in pg_file_settings",
-      "database_setup",
-    );
+  const name = "synchronous_standby_names";
+  await member.reload([name], `current_setting('${name}') <> '${HOLD}'`, signal);
 }
 
 export async function promote(

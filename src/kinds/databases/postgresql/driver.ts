@@ -8,6 +8,7 @@ import type { HostFault } from "../../../core/model/status/readiness.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
+import { configFaults } from "./config-errors.js";
 import { drain } from "./drain.js";
 import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
@@ -120,8 +121,9 @@ export class Postgresql extends Driver implements Database {
     }
   }
 
-  check(isSynchronous: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
-    return check(this.#server, this.#reader.session, isSynchronous, isFirst);
+  async check(isSynchronous: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
+    const faults = await check(this.#server, this.#reader.session, isSynchronous, isFirst);
+    return [...(await configFaults(this.#server, this.#reader.session)), ...faults];
   }
 
   describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {

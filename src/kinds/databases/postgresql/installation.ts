@@ -23,6 +23,8 @@ interface Control {
   /** The server ended as a primary, with a checkpoint. */
   readonly isShutDown: boolean;
   readonly isInCrashRecovery: boolean;
+  /** The server has begun to replay its log, and has neither finished nor been shut down since. */
+  readonly wasReplaying: boolean;
   readonly checkpoint: number;
 }
 
@@ -89,6 +91,7 @@ export class Installation extends DataDirectory {
       // A base backup has its source's state until it is first started.
       isInRecovery: state === 2 || state === 5 || (await this.text("backup_label")) !== null,
       isInCrashRecovery: state === 4,
+      wasReplaying: state === 4 || state === 5,
       isShutDown: state === 1,
       checkpoint: Number(bytes.readBigUInt64LE(32)),
     };
@@ -124,6 +127,17 @@ export class Installation extends DataDirectory {
       `${name} was not found${bin === null ? "" : ` in ${bin}`}: install PostgreSQL${version && ` ${version}`}${extra}, or set \`bin\` to the directory of its programs`,
       "database_setup",
     );
+  }
+
+  /** What the server's program prints for a setting: the value for its next start comes last, or else its error. */
+  async configured(name: string): Promise<string> {
+    const server = [
+      await this.program("postgres"),
+      "-D",
+      this.config.data,
+      ...(await this.serverArguments()),
+    ];
+    return this.shell("reading its settings", '"$@" 2>&1 || :', [...server, "--lc-messages=C", "-C", name]);
   }
 
   /** The server's arguments: those of its last start, or else what finds its configuration. */

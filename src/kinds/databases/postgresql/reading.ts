@@ -10,6 +10,7 @@ import { BLOCKER } from "./replay.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, NO_STANDBY, slotOf, standbyNames } from "./settings.js";
+import { StopWatch } from "./stops.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
 import { Writes } from "./writes.js";
@@ -91,6 +92,7 @@ export class Reader {
   readonly writes: Writes;
   readonly #server: Server;
   readonly #streams: Streams;
+  readonly #stops: StopWatch;
   /** The reading since which replay has been behind. */
   #behind: (Standby & { readonly atMs: number }) | null = null;
   #meter: HistoryMeter | null = null;
@@ -99,6 +101,7 @@ export class Reader {
   constructor(server: Server, streams: Streams) {
     this.#streams = streams;
     this.#server = server;
+    this.#stops = new StopWatch(server);
     this.session = server.local({ onlyReads: true });
     this.writes = new Writes(this.session);
   }
@@ -115,7 +118,9 @@ export class Reader {
       (text): Primary | Standby => JSON.parse(text),
       (error: Error) => error,
     );
-    if (row instanceof Error) return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message);
+    if (row instanceof Error)
+      return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message, isJobRunning);
+    this.#stops.onAnswered();
     // Jobs get their connection before they need it: by then the server may be full.
     if (!wasOpen && !isJobRunning) void server.role(new AbortController().signal);
     const written = "names" in row ? row.timeline : undefined;
@@ -194,14 +199,20 @@ export class Reader {
     return tookMs < 1000 || bytes === 0 ? Math.max(tookMs, left / ASSUMED_SPEED) : (left * tookMs) / bytes;
   }
 
-  async #withoutAnswer(problem: string): Promise<DataFacts> {
+  async #withoutAnswer(problem: string, isJobRunning: boolean): Promise<DataFacts> {
     const server = this.#server;
     const contents = await server.contents();
     if (contents === "empty") return silent("empty", `${server.config.data} is empty`);
     if (contents === "half rebuilt") return silent("stopped", "a rewind or copy has not finished");
     const startsWritable = (await server.text(SIGNAL)) === null;
-    if (!(await isRunning(server)))
-      return { ...silent("stopped", "PostgreSQL is not running"), startsWritable };
+    if (!(await isRunning(server))) {
+      const stop = this.#stops.onStopped(isJobRunning);
+      return {
+        ...silent("stopped", stop.whyStopped ?? "PostgreSQL is not running"),
+        ...stop,
+        startsWritable,
+      };
+    }
     const { pid } = await readPidFile(server);
     // A negative pid is that of single-user mode, which precedes a rewind.
     const isReadOnly = pid < 0 || (await server.isStartingReadOnly());

@@ -10,7 +10,7 @@ import { dirname, join, resolve } from "node:path";
 import { list, nullIfMissing } from "../directory.js";
 import type { Installation } from "./installation.js";
 import { PROMOTING } from "./processes.js";
-import { SETTINGS_FILE, storeSettings } from "./settings.js";
+import { DISABLED, SETTINGS_FILE, storeSettings } from "./settings.js";
 import { resetUnlogged, SAVE_UNLOGGED } from "./unlogged.js";
 
 /** Only the user creates this file. While it exists, the recovery settings are deliberate. */
@@ -127,6 +127,7 @@ export async function recoveryProblems(files: Installation, needsGuard: boolean)
 /**
  * Reads the server's configuration files, which say what its next start will do. It need not be running.
  * Returns the last line for each setting, in postgresql.conf with its includes, and in postgresql.auto.conf.
+ * A line that the agent has disabled is listed under the name `DISABLED`.
  */
 export async function readConfiguration(
   files: Installation,
@@ -144,8 +145,9 @@ export async function readConfiguration(
 
 async function readLines(file: string, depth: number): Promise<Line[]> {
   if (depth > DEPTH_MAX || !(await stat(file).catch(nullIfMissing))?.isFile()) return [];
-  const lines: Line[] = [];
-  for (const [, key = "", inQuotes, bare = ""] of (await readFile(file, "utf8")).matchAll(LINE)) {
+  const text = await readFile(file, "utf8");
+  const lines: Line[] = `\n${text}`.includes(`\n${DISABLED}`) ? [{ file, name: DISABLED, value: "" }] : [];
+  for (const [, key = "", inQuotes, bare = ""] of text.matchAll(LINE)) {
     const [name, value] = [key.toLowerCase(), inQuotes ?? bare];
     const path = resolve(dirname(file), value);
     if (name === "include" || name === "include_if_exists") lines.push(...(await readLines(path, depth + 1)));

@@ -12,9 +12,10 @@ import { keepData } from "./old-data.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
 import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, readConfiguration, removeTargets } from "./recovery.js";
+import { LIMITS } from "./requirements.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
-import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
+import { DETACHED, HOLD, type Settings, slotOf, storeSettings } from "./settings.js";
 import { createSlots, dropIdleSlots } from "./slots.js";
 import { createNewDirectories } from "./tablespaces.js";
 import { formatLsn, historyFile, parseHistory } from "./wal.js";
@@ -182,7 +183,16 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
     await server.shell("removing a history file", 'rm "$@"', stale);
   }
   const hadTarget = await removeTargets(server);
-  if ((await server.role(signal)) === null ? hadTarget : await sql.holds(HAS_TARGET, signal))
+  const limits = await source.session.row<Settings>(
+    LIMITS.map((name) => `current_setting('${name}') AS ${name}`).join(),
+    signal,
+  );
+  // Replay would pause where the source's log asks for more. Patroni sets these limits itself.
+  const areLow = server.isUnderPatroni
+    ? []
+    : LIMITS.map((name) => `current_setting('${name}')::int < ${Number(limits[name])}`);
+  const needsRestart = [HAS_TARGET, ...areLow].join(" OR ");
+  if ((await server.role(signal)) === null ? hadTarget : await sql.holds(needsRestart, signal))
     await server.halt(0, signal);
   // Patroni writes the recovery settings itself.
   await guardArchive(server, server.isUnderPatroni ? "none" : "standby");
@@ -194,7 +204,7 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
     // A starting server may need the source's log before it can answer.
     const pid = await server.postmaster();
     if (pid !== null) process.kill(pid, "SIGHUP");
-    if ((await server.settle(signal, REPLAY_MS)) === null) await server.launch(signal, REPLAY_MS);
+    if ((await server.settle(signal, REPLAY_MS)) === null) await server.launch(signal, REPLAY_MS, limits);
   }
   await server.apply(settings, signal);
 

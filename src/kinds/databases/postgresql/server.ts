@@ -16,8 +16,10 @@ import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
 import { detached, run, stopUnit } from "../programs.js";
 import { readAdopted, saveAdopted } from "./adopted.js";
+import { disableErrors } from "./config-errors.js";
 import { formatOptions } from "./conninfo.js";
 import { Installation } from "./installation.js";
+import { lowLimits, overrideLimits } from "./limits.js";
 import { OLD, removeOldData } from "./old-data.js";
 import {
   findProcesses,
@@ -34,9 +36,11 @@ import { guardArchive, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { END_BLOCKERS } from "./replay.js";
 import { Session } from "./session.js";
 import { DETACHED, quoted, SETTINGS_FILE, type Settings, slotOf, storeSettings } from "./settings.js";
+import { LOG, loggedError } from "./stops.js";
 
 export const SIGNAL = "standby.signal";
-const LOG = "server.log";
+/** A reload takes milliseconds, unless the server's files have an error. */
+const RELOAD_MS = 300;
 /** A read-only start may never end without a primary, and must not hold up the next job. */
 const START_MS = 5000;
 
@@ -205,12 +209,25 @@ export class Server extends Installation {
       .join(" AND ");
     // An earlier reload may have shown the new file to this backend, but the old one to the checkpointer.
     if (before === (await this.text(SETTINGS_FILE)) && (await this.sql.holds(isLoaded, signal))) return;
-    await this.sql.run("SELECT pg_reload_conf()", signal);
-    if (!(await poll(() => this.sql.holds(isLoaded, signal), signal, 5000)))
-      throw new DatabaseError(
-        `PostgreSQL does not load ${Object.keys(settings).join(", ")}: look for errors in pg_file_settings, and for these settings on its command line`,
+    await this.reload(Object.keys(settings), isLoaded, signal);
+  }
+
+  /** Reloads, and waits for the SQL condition `isLoaded`, which is about the settings with these names. */
+  async reload(names: readonly string[], isLoaded: string, signal: AbortSignal): Promise<void> {
+    const loads = async (timeoutMs: number): Promise<boolean> => {
+      await this.sql.run("SELECT pg_reload_conf()", signal);
+      return poll(() => this.sql.holds(isLoaded, signal), signal, timeoutMs);
+    };
+    if (await loads(RELOAD_MS)) return;
+    const failure = await disableErrors(this, this.sql, signal).catch((error: Error) => error);
+    if (await loads(5000)) return;
+    throw (
+      failure ??
+      new DatabaseError(
+        `PostgreSQL does not load ${names.join(", ")}: look for errors in pg_file_settings, and for these settings on its command line`,
         "database_setup",
-      );
+      )
+    );
   }
 
   /** Ends what a standby's replay waits for: wal_retrieve_retry_interval, the start of a receiver, or readers. */
@@ -257,6 +274,11 @@ export class Server extends Installation {
     return (await this.text(SIGNAL)) === this.#label;
   }
 
+  /** Whether its next start is the read-only one that the agent has arranged. */
+  async startsAsStandby(): Promise<boolean> {
+    return (await this.text(SIGNAL)) !== null && (await this.text(RECOVERY_SIGNAL)) === null;
+  }
+
   async isPromoting(): Promise<boolean> {
     return (await this.text(SIGNAL)) === PROMOTING || (await this.text("promote")) !== null;
   }
@@ -274,6 +296,8 @@ export class Server extends Installation {
     if (await this.isRestoring()) return;
     await this.write(RECOVERY_SIGNAL, null);
     await removeTargets(this);
+    // An agent that was killed during a start has left them.
+    await overrideLimits(this, {});
     if ((await this.isSealed()) && (await guardArchive(this, "primary")) && isRunning) {
       const { at } = await this.sql.row<{ at: string }>("pg_conf_load_time() AS at, pg_reload_conf()");
       await poll(() => this.sql.holds(`pg_conf_load_time() <> '${at}'`), abortAfter(1000));
@@ -321,12 +345,24 @@ export class Server extends Installation {
     await this.launch(signal, timeoutMs);
   }
 
-  /** Starts the stopped server as its files say, and waits until it answers. */
-  async launch(signal: AbortSignal, timeoutMs = Infinity): Promise<void> {
+  /** Starts the stopped server as its files say, and waits until it answers. `source`: the settings of its primary. */
+  async launch(signal: AbortSignal, timeoutMs = Infinity, source: Settings = {}): Promise<void> {
     await this.#unitStopped;
     await this.#refuseIfRestoring();
     await this.#disarm(false);
     await removeStaleLocks(this);
+    // If the limits cannot be read, the start fails too, and says why.
+    if (await this.startsAsStandby())
+      await overrideLimits(this, await lowLimits(this, source).catch(() => ({})));
+    try {
+      await this.#start(signal, timeoutMs);
+    } finally {
+      await overrideLimits(this, {});
+    }
+  }
+
+  async #start(signal: AbortSignal, timeoutMs: number): Promise<void> {
+    const startedAtMs = Date.now();
     let ended: string | null = null;
     // The start command looks at the server only every 100 ms, so polling is quicker than waiting for it.
     void run("its start", await this.#startCommand(), { signal })
@@ -341,12 +377,10 @@ export class Server extends Installation {
       throw new DatabaseError("PostgreSQL is still starting");
     if ((await this.settle(signal, timeoutMs)) !== null) return;
     const { unit } = this.config;
-    const logged =
-      unit !== null
-        ? ""
-        : await this.shell("reading its log", `tail -n 12 ${LOG} | grep -E 'FATAL|PANIC|DETAIL' | tail -n 2`);
+    const log = unit === null ? this.path(LOG) : `\`journalctl -u ${unit}\``;
+    const logged = await loggedError(this, startedAtMs);
     throw new DatabaseError(
-      `PostgreSQL did not start; see ${unit === null ? this.path(LOG) : `\`journalctl -u ${unit}\``}: ${oneLine(logged || ended || "it ended at once", 300)}`,
+      `PostgreSQL did not start: ${logged ?? `${oneLine(ended || "it ended at once", 300)}; see ${log}`}`,
     );
   }
 

@@ -7,6 +7,8 @@ export type Settings = Readonly<Record<string, string>>;
 export const SETTINGS_FILE = "postgresql.auto.conf";
 /** Turns a line of the user's into a comment. */
 export const REPLACED = "# replaced by Pointsman: ";
+/** The same for a line with an error, in any of the server's files (config-errors.ts). */
+export const DISABLED = "# disabled by Pointsman: ";
 /** No standby has this name, so every commit waits. */
 export const HOLD = "pointsman_holds_commits";
 /** The same, for as long as `data.strict` lacks a standby. */

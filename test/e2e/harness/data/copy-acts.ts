@@ -174,7 +174,7 @@ const replacedFromBackup: Act = async (scene, roles) => {
   assertFromBackup(serverAt(scene, old));
 };
 
-/** The steps of the guide. */
+/** The steps of the guide, but with a server that promotes itself. postgresql-guide.slow.ts types them as they are. */
 async function pointInTime(
   scene: DataScene,
   { primary, standby }: Roles,
