@@ -31,7 +31,7 @@ export async function findDatabase(at: HostPort): Promise<Found> {
   );
 }
 
-async function listenerAt({ host, port }: HostPort): Promise<{ name: string; pid: number } | null> {
+export async function listenerAt({ host, port }: HostPort): Promise<{ name: string; pid: number } | null> {
   const listed = await run("listing the open ports", ["ss", "-Hltnp", `sport = :${port}`]);
   const all = [...listed.matchAll(/ \[?(\S+?)\]?:\d+ .*users:\(\("(.*?)",pid=(\d+)/g)].map(
     ([, address = "", name = "", pid]) => ({ address, name, pid: Number(pid) }),

@@ -15,7 +15,7 @@ import { type Cli, printable } from "../../text/terminal.js";
 import { notReady } from "../join/codes.js";
 import type { Machine } from "../setup/machine.js";
 import { type Prompter, refuse } from "../setup/prompt.js";
-import { findDatabase } from "./find.js";
+import { findDatabase, listenerAt } from "./find.js";
 import { Password } from "./password.js";
 
 export interface WantedDatabase {
@@ -56,41 +56,62 @@ async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
   const password = new Password(join(etc, `${group}.secret`), serving, talk);
   const addresses = address === null ? [] : [address];
   const place = { group, site, addresses, stateDir: join(etc, "none"), hasLease: "false" };
+  const at = addressOf({ hosts }, site);
+  // It is looked for only once: a server that the lines have stopped and emptied is harder to recognise.
+  const { product, instance } = await findDatabase(at);
+  const { kind, name, data, unit, bin } = instance;
+  talk.cli.note(printable(`Found ${name} in ${data}${unit === null ? "" : `, with the unit ${unit}`}.`));
   let done: readonly string[] = [];
   for (;;) {
-    const { product, instance } = await findDatabase(addressOf({ hosts }, site));
-    const { kind, name, data, unit, bin, pid } = instance;
-    if (done.length === 0)
-      talk.cli.note(printable(`Found ${name} in ${data}${unit === null ? "" : `, with the unit ${unit}`}.`));
+    const pid = (await listenerAt(at))?.pid ?? null;
     if (pid === null && site === serving) throw notReady(`${name} is not running: start it`);
     const needs = await product.needs({
-      instance,
+      instance: { ...instance, pid },
       place,
       hosts,
       serving,
       password,
       isSynchronous: loss === "none",
     });
-    if (needs.lines.length === 0)
+    if (needs.lines.length === 0) {
+      await offerLogins(needs, wanted, talk);
+      for (const note of needs.notes ?? []) talk.cli.note(printable(note));
       return { [kind]: { data, ...(unit && { unit }), ...(bin && { bin }), ...needs.keys, hosts } };
+    }
     if (needs.lines.every((line) => done.includes(line)))
       throw notReady(`${name} still lacks this, so another file or its unit overrides it:`, ...needs.lines);
-    await offer(name, needs, talk);
+    if (!(await offer(`These lines add what ${name} lacks:`, needs, talk)))
+      throw notReady(`${name} is unchanged: run the lines above when it suits you`);
     done = [...done, ...needs.lines];
   }
 }
 
-/** Shows the lines, and runs them if the operator agrees. Throws `CliError` unless they all ran. */
-async function offer(name: string, { lines, harm }: Needs, { prompter, cli }: Talk): Promise<void> {
+/** The operator may decline, because a difference may be intended. */
+async function offerLogins({ logins = [] }: Needs, wanted: WantedDatabase, talk: Talk): Promise<void> {
+  if (logins.length === 0) return;
+  const title = `Some clients can log in only at site ${wanted.serving}. These lines admit them here too:`;
+  if (await offer(title, { lines: logins }, talk)) return;
+  talk.cli.note(
+    `warning: ${wanted.group} will not be ready until you run those lines, or list the logins under \`intended\` in this agent's file`,
+  );
+}
+
+/** Shows the lines, and runs them if the operator agrees; false if not. Throws `CliError` if one of them fails. */
+async function offer(
+  title: string,
+  { lines, harm }: Pick<Needs, "lines" | "harm">,
+  { prompter, cli }: Talk,
+): Promise<boolean> {
   const shell = `${cli.env["SUDO_USER"] === undefined ? "" : "sudo "}sh -e`;
-  cli.note(`These lines add what ${name} lacks:\n\n${[`${shell} <<'EOF'`, ...lines, "EOF"].join("\n")}\n`);
+  cli.note(`${title}\n\n${[`${shell} <<'EOF'`, ...lines, "EOF"].join("\n")}\n`);
   cli.note(harm ?? "They restart nothing, and change no data.");
   const parse = (text: string): boolean =>
     /^(y|yes|n|no)$/i.test(text) ? /^y/i.test(text) : refuse("Answer yes or no.");
   // Only a terminal can agree: input from a pipe was not written to answer this question.
   const agrees =
     process.stdin.isTTY && (await prompter.ask({ flag: "an answer", text: "Run them now?", parse }, "no"));
-  if (!agrees) throw notReady(`${name} is unchanged: run the lines above when it suits you`);
+  if (!agrees) return false;
   const { status } = spawnSync("sh", ["-e"], { input: `${lines.join("\n")}\n`, stdio: ["pipe", 2, 2] });
   if (status !== 0) throw notReady("one of the lines failed, and those after it were not run");
+  return true;
 }

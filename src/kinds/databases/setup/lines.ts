@@ -15,6 +15,18 @@ export function appendTo(file: string, text: readonly string[]): string[] {
   return text.length === 0 ? [] : withInput(`cat >> ${shellWord(file)}`, ["", ...text]);
 }
 
+/** A name beside `path` that is not in use, for what it was before the setup. */
+async function nameForOld(path: string): Promise<string> {
+  let name = `${path}.before-pointsman`;
+  for (let number = 2; await exists(name); number++) name = `${path}.before-pointsman-${number}`;
+  return name;
+}
+
+/** Copies the file, with its owner and mode. Running the line again overwrites no earlier copy. */
+export async function keepCopy(file: string): Promise<string> {
+  return `cp -p --backup=numbered ${shellWord(file)} ${shellWord(await nameForOld(file))}`;
+}
+
 export function restartLine({ unit, name }: Instance, after: readonly string[]): string {
   if (unit !== null) return `systemctl restart ${shellWord(unit)}`;
   throw new SetupError(`${name} has no unit of its own. Run this as root, and restart it:`, ...after);
@@ -33,8 +45,7 @@ export async function setAside(
   what: string,
   spared: readonly string[] = [],
 ): Promise<{ readonly lines: string[]; readonly harm: string }> {
-  let aside = `${data}.before-pointsman`;
-  for (let number = 2; await exists(aside); number++) aside = `${data}.before-pointsman-${number}`;
+  const aside = await nameForOld(data);
   const [from, to] = [data, aside].map(shellWord);
   const { uid, gid } = await stat(data);
   const except = ["lost+found", ...spared].map((pattern) => `! -name ${shellWord(pattern)}`).join(" ");

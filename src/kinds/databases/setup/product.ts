@@ -62,6 +62,13 @@ export interface Needs {
   readonly lines: readonly string[];
   /** A sentence on what `lines` do to a running server, or to its data. */
   readonly harm?: string | undefined;
+  /**
+   * Shell commands for root, which make a standby admit the logins that only the serving site admits. They are offered
+   * once `lines` is empty, and may be declined. They restart nothing, show no secret, and keep the old files.
+   */
+  readonly logins?: readonly string[];
+  /** What else differs from the serving site, for people. It is printed once `lines` is empty. */
+  readonly notes?: readonly string[];
 }
 
 export interface Product {
