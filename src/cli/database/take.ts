@@ -1,8 +1,8 @@
 /**
  * Prepares this host's database for its agent, and finds the `database` block of the agent's file.
  *
- * It writes only passwords. Whatever the server lacks is printed as a script, which runs only if a person at a terminal
- * agrees.
+ * It writes only passwords, and PostgreSQL's profile. Whatever the server lacks is printed as a script, which runs only
+ * if a person at a terminal agrees.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -76,7 +76,8 @@ async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
     if (needs.lines.length === 0) {
       await offerLogins(needs, wanted, talk);
       for (const note of needs.notes ?? []) talk.cli.note(printable(note));
-      return { [kind]: { data, ...(unit && { unit }), ...(bin && { bin }), ...needs.keys, hosts } };
+      const keys = Object.entries({ data, unit, bin, ...needs.keys, hosts });
+      return { [kind]: Object.fromEntries(keys.filter(([, value]) => value !== null)) };
     }
     if (needs.lines.every((line) => done.includes(line)))
       throw notReady(`${name} still lacks this, so another file or its unit overrides it:`, ...needs.lines);

@@ -46,7 +46,10 @@ export interface DatabasePlace {
 /** What `pointsman leave` tells the operator beforehand. An obstacle includes its remedy. */
 export type LeaveNotes = Partial<Record<"steps" | "warnings" | "obstacles", readonly string[]>>;
 
-/** Opening a database changes nothing, and neither do `read` and `check`. Only `whyNoWrites` and leaving can reject. */
+/**
+ * Opening a database changes nothing, and neither do `read` and `check`, except that `read` keeps PostgreSQL's profile
+ * up to date. Only `whyNoWrites` and leaving can reject.
+ */
 export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
   read(): Promise<DataFacts>;

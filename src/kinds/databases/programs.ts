@@ -6,7 +6,7 @@ import { oneLine } from "../../io/log/printable.js";
 import { DatabaseError } from "./error.js";
 
 export type RunOptions = Partial<
-  Pick<CommandOptions, "env" | "leftovers" | "signal" | "stdinText" | "timeoutMs">
+  Pick<CommandOptions, "env" | "leftovers" | "outputLimit" | "signal" | "stdinText" | "timeoutMs">
 >;
 
 /** Resolves with the standard output. There is no time limit by default: recovery and copies can take days. */

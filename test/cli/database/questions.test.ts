@@ -49,7 +49,7 @@ test("only PostgreSQL can promise to lose nothing", async () => {
 
 test("pg_hba.conf gets only the lines that it lacks, before any rule that would refuse them", () => {
   const linesFor = (text: string, address = "10.2.0.20"): string =>
-    hbaLines("/hba", text, [{ user: "pointsman", address, databases: ["postgres", "replication"] }]).join(
+    hbaLines("/hba", [text], [{ user: "pointsman", address, databases: ["postgres", "replication"] }]).join(
       "\n",
     );
   assert.equal(linesFor("host all,replication all 10.0.0.0/8 md5 # ours"), "");

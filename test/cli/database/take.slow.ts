@@ -14,6 +14,7 @@ import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 
 const PROGRAM = join(INSTALLED, relative(THIS, fileURLToPath(new URL("./take.fixture.js", import.meta.url))));
+const CHECK = join(PROGRAM, "../check.fixture.js");
 const SECRET = "/etc/pointsman/shop.secret";
 
 class Site extends Systemd {
@@ -72,6 +73,7 @@ for (const product of Object.keys(LAB_DATABASES))
       [b, second],
     ] as const) {
       assert.deepEqual([blockIn(output)["data"], blockIn(output)["unit"]], [data, unit]);
+      if (product === "PostgreSQL") assert.ok(!("bin" in blockIn(output)), output);
       assert.ok(!output.includes(password), output);
       assert.deepEqual(blockIn(await site.take(port)), blockIn(output));
       assert.equal(await site.run(`stat -c '%a %U' ${SECRET}`), "600 root");
@@ -119,6 +121,69 @@ scene(
     await b.run(`systemctl is-active ${unit}`);
   },
 );
+
+scene(
+  "PostgreSQL",
+  "the standby is offered the primary's logins, and may decline",
+  async (a, b, database) => {
+    const { port, data, unit } = database;
+    const [hba, config] = ["pg_hba.conf", "postgresql.conf"].map((name) => `/etc/postgresql/15/shop/${name}`);
+    await a.run(`echo 'local all "An App" trust' | cat - ${hba} > /tmp/hba; cat /tmp/hba > ${hba}
+    echo 'host crm all all radius radiusservers=127.0.0.1 radiussecrets=sesame' >> ${hba}
+    printf '%s\\n' 'work_mem = 64MB' 'temp_buffers = 8192kB' "archive_command = 'sesame'" >> ${config}
+    cd /; runuser -u postgres -- psql -p ${port} -c 'CREATE USER "An App"' -c "ALTER SYSTEM SET jit = off"`);
+    await a.take(port, "yes");
+    const declined = await b.take(port, a.read(SECRET).trim(), "yes", "no");
+    assert.match(declined, /^local all "An App" trust\r?$.*will not be ready/ms);
+    assert.match(declined, /only site a admits `host crm all all radius \.\.\.`.*yourself/);
+    assert.deepEqual(declined.match(/^ {2}\w+ = .*/gm), ["  work_mem = 64MB"]);
+    assert.doesNotMatch(declined, /sesame/);
+    assert.equal(blockIn(declined)["data"], data);
+
+    const before = b.read(`${hba}`);
+    assert.match(await b.run(`yes | node ${PROGRAM} b ${port}`), /An App.*will not be ready.*"data"/s);
+    assert.equal(b.read(`${hba}`), before);
+    const check = (): Promise<string> => b.run(`node ${CHECK} '${JSON.stringify(blockIn(declined))}'`);
+    assert.match(await check(), /^login_missing: only site a admits `local all "An App" trust`/m);
+
+    await b.take(port, "yes");
+    assert.equal(b.read(`${hba}.before-pointsman`), before);
+    assert.doesNotMatch(await b.take(port), /These lines/);
+    assert.doesNotMatch(await check(), /An App/);
+    await b.run(`cd /; runuser -u postgres -- pg_basebackup -Rw -c fast -h 10.0.1.1 -p ${port} -U pointsman -D ${data}
+    systemctl start ${unit}; psql -p ${port} -U 'An App' -c SELECT postgres`);
+  },
+);
+
+/** What SUSE's script does: it finds the directory in /etc/sysconfig, and fills an empty one. */
+const SUSE_SCRIPT = `#!/bin/sh -e
+. /etc/sysconfig/postgresql; eval "data=$POSTGRES_DATADIR"; PATH=/usr/lib/postgresql15/bin:$PATH
+[ "$1" = start ] || exec pg_ctl -D $data stop
+[ -e $data/PG_VERSION ] || { initdb -N $data; echo 'port = 5433' >> $data/postgresql.conf; }
+pg_ctl -D $data start`;
+
+scene("PostgreSQL", "a standby in SUSE's layout is found again once it is empty", async (a, b, { port }) => {
+  const script = "/usr/share/postgresql/postgresql-script";
+  b.write(script, SUSE_SCRIPT, 0o755);
+  b.write("/etc/sysconfig/postgresql", 'POSTGRES_DATADIR="~postgres/data"\n');
+  await b.addUnits({
+    "postgresql.service": `[Service]\nType=forking\nUser=postgres\nExecStart=${script} start\nExecStop=${script} stop`,
+  });
+  await b.run(`systemctl stop postgresql@15-main; rm -r /etc/postgresql/*; mkdir /usr/lib/postgresql15
+    cp -r /usr/lib/postgresql/15/bin /usr/lib/postgresql15; ln -s /usr/lib/postgresql15/bin/postgres /usr/bin
+    systemctl start postgresql; systemctl stop postgresql`);
+  await a.take(port, "yes");
+  await assert.rejects(b.take(port, a.read(SECRET).trim(), "no"), /Found PostgreSQL in .*is unchanged/s);
+  await b.run("systemctl start postgresql");
+  const block = blockIn(await b.take(port, "yes"));
+  assert.deepEqual(
+    [block["data"], block["unit"], block["bin"]],
+    ["/var/lib/postgresql/data", "postgresql", "/usr/lib/postgresql15/bin"],
+  );
+  // The script would create a new database, which the next `join` would have to move aside again.
+  await b.run("systemctl start postgresql");
+  assert.deepEqual(blockIn(await b.take(port)), block);
+});
 
 scene(
   "MariaDB",

@@ -1,12 +1,23 @@
 /** Servers that differ in what replication does not carry, and settings that somebody else changes. */
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { test } from "node:test";
+import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
 import { BIN, startNodes } from "./patroni.fixture.js";
-import { BINS, type Site, skipWithoutServer } from "./postgresql.fixture.js";
-import { paired, RELOAD } from "./postgresql-plays.fixture.js";
+import { BINS, exec, type Site, skipWithoutServer } from "./postgresql.fixture.js";
+import { alone, faultsOf, paired, RELOAD } from "./postgresql-plays.fixture.js";
 
 type Host = Pick<Site, "database" | "must">;
 
@@ -19,15 +30,27 @@ async function upkeep(host: Host, line = /./): Promise<void> {
   );
 }
 
-async function cautionsOf({ database }: Host): Promise<string> {
+async function cautionsOf(
+  { database }: Pick<Host, "database">,
+  wanted = "database_caution",
+): Promise<string> {
   const faults = await database.check(false);
-  return faults.flatMap(({ code, message }) => (code === "database_caution" ? message : [])).join("\n");
+  return faults.flatMap(({ code, message }) => (code === wanted ? message : [])).join("\n");
+}
+
+const missingAt = (host: Pick<Host, "database">): Promise<string> => cautionsOf(host, "login_missing");
+
+/** Waits until readings alone have replaced the primary's profile, as they must while the group only observes. */
+async function profileChanges(site: Site): Promise<void> {
+  const read = (): string => readFileSync(`${site.data}/pgsql_tmp.profile`, "utf8");
+  const before = read();
+  await site.reopen();
+  await until("the profile changes", () => site.database.read().then(() => read() !== before));
 }
 
 paired("a standby names other access rules and settings, but no password", async ({ a, b }) => {
   const cautions = async (): Promise<string> => {
-    await a.reopen();
-    await upkeep(a);
+    await (existsSync(`${a.data}/pgsql_tmp.profile`) ? profileChanges(a) : upkeep(a));
     assert.doesNotMatch(readFileSync(`${a.data}/pgsql_tmp.profile`, "utf8"), /sesame/);
     return cautionsOf(b);
   };
@@ -45,9 +68,10 @@ paired("a standby names other access rules and settings, but no password", async
   assert.equal(await cautions(), "");
 
   const lines = ["host shop all 127.0.2.0/24 md5\n", "host shop all all reject\n"];
-  appendFileSync(atA, lines.join(""));
-  appendFileSync(atB, lines.reverse().join(""));
+  appendFileSync(atB, lines.join(""));
+  appendFileSync(atA, lines.reverse().join(""));
   assert.match(await cautions(), /another order at a/);
+  assert.equal(await missingAt(b), "");
 
   appendFileSync(
     atA,
@@ -61,14 +85,15 @@ paired("a standby names other access rules and settings, but no password", async
   await a.sql(RELOAD);
   const found = await cautions();
   for (const words of [
-    "`host crm app all radius` is only at a",
-    "`an invalid line` is only at a",
+    "pg_hba.conf has an invalid line at a",
     "`staff ann app` is only here",
     "statement_timeout is 0 here and 1h at a",
     "session_preload_libraries is empty here and plpgsql at a",
     "app.key",
   ])
     assert.ok(found.includes(words), `${words} is not in:\n${found}`);
+  assert.match(await missingAt(b), /^only site a admits `host crm app all radius \.\.\.`/);
+  assert.doesNotMatch(found, /radius|work_mem/);
   assert.equal(await cautionsOf(a), "");
 
   const profile = JSON.parse(readFileSync(`${a.data}/pgsql_tmp.profile`, "utf8"));
@@ -81,6 +106,61 @@ paired("a standby names other access rules and settings, but no password", async
     await cautionsOf(b),
     /postgis 3.5 only at a; the collation version of ICU is [\d.]+ here and 1/,
   );
+});
+
+paired(
+  "a login that only the primary admits is a fault, also while the standby is stopped",
+  async ({ a, b }) => {
+    const rule = 'host postgres "An App",ann 127.0.0.1/32 trust';
+    const hasIncludes = a.config.bin !== BINS[15];
+    mkdirSync(`${a.data}/hba.d`);
+    writeFileSync(`${a.data}/hba.d/apps`, '"An App" # the shop\nann\n');
+    const written = `host postgres \\\n @${a.data}/hba.d/apps 127.0.0.1/32 trust\n`;
+    writeFileSync(`${a.data}/hba.d/shop.conf`, written);
+    appendFileSync(
+      `${a.data}/pg_hba.conf`,
+      hasIncludes ? "include_dir hba.d\ninclude_if_exists none\n" : written,
+    );
+    await a.sql('CREATE USER "An App"');
+    await a.reopen();
+    await upkeep(a);
+    const fault = `only site a admits \`${rule}\`: admit it in pg_hba.conf`;
+    assert.ok((await missingAt(b)).startsWith(fault));
+    assert.equal(await cautionsOf(b), "");
+    await b.pgCtl("stop");
+    assert.ok((await missingAt(b)).startsWith(fault));
+
+    const place = { group: "shop", site: b.id, stateDir: `${b.data}.state`, addresses: [], hasLease: "true" };
+    const accepting = { database: openDatabase(b.config, { ...place, intended: [rule] }) };
+    assert.equal(await missingAt(accepting), "");
+    assert.match(await cautionsOf(accepting), /^as intended, only site a admits/);
+    await accepting.database.close();
+
+    appendFileSync(`${b.data}/pg_hba.conf`, `${rule}\n`);
+    assert.equal(await missingAt(b), "");
+    await b.pgCtl("start");
+    assert.equal((await missingAt(b)) + (await cautionsOf(b)), "");
+    const login = `host=127.0.0.1 port=${b.port} dbname=postgres user='An App'`;
+    await until("it logs in", () => exec(`${b.config.bin}/psql`, "-XAtw", login, "-c", "SELECT 1"));
+
+    // The profile of an older agent has only the lines of the views.
+    const { settings, rules, maps } = JSON.parse(readFileSync(`${a.data}/pgsql_tmp.profile`, "utf8"));
+    const older = { settings, maps, rules: [...rules, "host crm app 10.0.0.0 255.0.0.0 md5"] };
+    writeFileSync(`${a.data}/pgsql_tmp.profile`, JSON.stringify(older));
+    assert.match(await missingAt(b), /^only site a admits `host crm app 10.0.0.0 255.0.0.0 md5`:/);
+
+    appendFileSync(`${b.data}/pg_hba.conf`, "hots all all all md5\n");
+    assert.match(await missingAt(b), /pg_hba.conf has an invalid line, so this server cannot load it/);
+  },
+);
+
+alone("the check names RHEL's package for pg_waldump", async ({ a }) => {
+  const bin = `${a.data}-bin`;
+  mkdirSync(bin);
+  for (const name of readdirSync(`${a.config.bin}`).filter((one) => one !== "pg_waldump"))
+    symlinkSync(`${a.config.bin}/${name}`, `${bin}/${name}`);
+  await a.reopen({ bin });
+  assert.match(await faultsOf(a), /pg_waldump was not found.*postgresql-contrib/);
 });
 
 paired("a profile that cannot be read does not pass for an equal one", async ({ a, b }) => {
@@ -132,4 +212,8 @@ test("a member of Patroni's standby cluster names only what really differs", { s
   assert.doesNotMatch(await cautionsOf(b), /a move|compared/);
   await b.sql("ALTER SYSTEM SET TimeZone = 'Asia/Tokyo'", RELOAD);
   assert.match(await cautionsOf(b), /TimeZone is Asia\/Tokyo here/);
+  assert.equal(await missingAt(b), "");
+  appendFileSync(await a.sql("SHOW hba_file"), "local crm app md5\n");
+  await until("the login is missing", () => a.database.read().then(() => missingAt(b)), { everyMs: 2000 });
+  assert.match(await missingAt(b), /`local crm app md5`.*Patroni's pg_hba/);
 });

@@ -9,10 +9,10 @@ import { exists } from "../../../io/files.js";
 import { nullIfMissing } from "../directory.js";
 import { Kept, usedBytes } from "../kept.js";
 import { checkDirections, checkTls, tlsRemedy } from "./check-tls.js";
+import { differences, differencesWhileStopped } from "./drift.js";
 import { OLD } from "./old-data.js";
 import { OwnFiles } from "./own-files.js";
 import { readPidFile } from "./processes.js";
-import { differences } from "./profile.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
 import { LIMITS, SETTINGS, unmetGrants, unmetSettings } from "./requirements.js";
@@ -106,11 +106,16 @@ export async function check(
           `the login at site ${site} could not be checked, because ${server.config.hosts[site]} does not answer: if that server is running, correct \`hosts.${site}\` or the firewall`,
         );
     };
-    const [cautions] = await Promise.all([
-      settings === null ? [] : differences(server, !isFirst && settings["in_hot_standby"] === "on", signal),
+    const compared = async (): Promise<HostFault[]> => {
+      if (settings !== null)
+        return differences(server, !isFirst && settings["in_hot_standby"] === "on", signal);
+      return isFirst ? [] : differencesWhileStopped(server, signal);
+    };
+    const [found] = await Promise.all([
+      compared(),
       ...(isFirst ? [] : server.others).map((site) => checkSite(site).catch(unchecked(`site ${site}`))),
     ]);
-    for (const caution of cautions) add(caution, "caution");
+    faults.push(...found);
   } catch (error) {
     add((error as Error).message, true);
   }
@@ -129,7 +134,11 @@ async function checkFiles(server: Server, add: Add): Promise<void> {
     throw new Error(`the database has version ${version}: upgrade it to PostgreSQL 15 or later`);
   for (const program of ["psql", "pg_ctl", "pg_isready"]) await server.program(program);
   for (const program of ["pg_controldata", "pg_waldump", "pg_rewind", "pg_basebackup"])
-    await server.program(program).catch((error: Error) => add(error.message));
+    await server
+      .program(program)
+      .catch(({ message }: Error) =>
+        add(program === "pg_waldump" ? `${message}. RHEL has it in the package postgresql-contrib` : message),
+      );
   const passFile = await passFileOf(server);
   const found = await stat(passFile).catch(() => null);
   if (found !== null && (found.uid !== uid || (found.mode & 0o077) !== 0))

@@ -1,15 +1,14 @@
 /**
- * Compares what clients depend on, and replication does not carry: access rules, settings, extensions and collations.
+ * Describes what clients depend on, and replication does not carry: access rules, settings, extensions and collations.
  *
  * The replication role cannot see most of that, and a grant would also show it passwords. But it can read the data
  * directory, so the primary's agent keeps a profile there, without secrets, and each standby's agent compares its own.
  */
-import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/database/data.js";
 import type { HostPort } from "../../../io/net/host-port.js";
-import { differingSettings, listed } from "../differences.js";
+import { type AccessFiles, type AccessLines, readAccessLines } from "./hba-files.js";
 import type { Server } from "./server.js";
-import type { Settings } from "./settings.js";
+import { SETTINGS_FILE, type Settings } from "./settings.js";
 
 /** The primary's profile. Backups skip this name. */
 const FILE = "pgsql_tmp.profile";
@@ -34,6 +33,12 @@ const SETTINGS = `SELECT name, CASE WHEN source !~ 'client|user|database|global'
   UNION ALL SELECT 'the collation version of database ' || datname, pg_database_collation_actual_version(oid) FROM pg_database WHERE NOT datistemplate
   UNION ALL SELECT 'the collation version of ICU', pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'und-x-icu'`;
 
+/** Only a string can be a secret, a path or an address. What ALTER SYSTEM has set comes with a copy. */
+const WRITTEN = `SELECT json_object_agg(name, setting) FROM (
+    SELECT DISTINCT ON (s.name) s.name, f.setting, f.sourcefile FROM pg_file_settings f JOIN pg_settings s ON lower(f.name) = lower(s.name)
+    WHERE s.name <> 'port' AND (vartype <> 'string' OR s.name = ANY ('{${NAMES.join()}}')) ORDER BY s.name, seqno DESC) last
+  WHERE sourcefile NOT LIKE '%/${SETTINGS_FILE}'`;
+
 /** Lines for replication name the other hosts, and the check tries those logins. Other options may hold passwords. */
 const query = (user: string): string => `SELECT json_build_object(
   'settings', (SELECT json_object_agg(name, replace(value, ', ', ',')) FROM (${SETTINGS}) s WHERE value IS NOT NULL),
@@ -41,19 +46,35 @@ const query = (user: string): string => `SELECT json_build_object(
       array_to_string(user_name, ','), address, netmask, auth_method, (SELECT string_agg(o, ' ') FROM unnest(options) o
         WHERE o ~ '^(map|clientcert|include_realm|krb_realm|pamservice|ldap(basedn|prefix|suffix|search[a-z]+))=')) END
     FROM pg_hba_file_rules WHERE type IS NULL OR database <> '{replication}' AND user_name <> ARRAY['${user}']),
-  'maps', ARRAY(SELECT concat_ws(' ', map_name, sys_name, pg_username) FROM pg_ident_file_mappings WHERE pg_username <> '${user}'))`;
+  'maps', ARRAY(SELECT concat_ws(' ', map_name, sys_name, pg_username) FROM pg_ident_file_mappings WHERE pg_username <> '${user}'),
+  'written', (${WRITTEN}),
+  'isInvalid', EXISTS (SELECT FROM pg_hba_file_rules WHERE type IS NULL),
+  'files', json_build_object('hba', current_setting('hba_file'), 'ident', current_setting('ident_file')))`;
 
-/** Agents of other releases read the profile too, so only add to it. */
-interface Profile {
+/**
+ * Agents of other releases read and write the profile too, so only add to it. Older ones have only `settings`, and the
+ * `rules` and `maps` of the server's views.
+ */
+export interface Profile extends AccessLines {
   readonly settings: Settings;
-  readonly rules: readonly string[];
-  readonly maps: readonly string[];
+  readonly access?: AccessLines;
+  /** The settings in the configuration files, as they are written there. */
+  readonly written?: Settings | null;
+  /** The server cannot load its pg_hba.conf. */
+  readonly isInvalid?: boolean;
 }
 
 /** Uses a connection of its own, because an error, such as for a missing locale, ends the connection. */
-function readProfile(server: Server): Promise<string> {
+export async function readProfile(server: Server): Promise<Required<Profile>> {
   const session = server.local();
-  return session.run(query(server.config.user)).finally(() => session.end());
+  const answer = await session.run(query(server.config.user)).finally(() => session.end());
+  const { files, ...profile }: Required<Profile> & { files: AccessFiles } = JSON.parse(answer);
+  return { ...profile, access: await readAccessLines(server, files) };
+}
+
+/** For the guided setup, so that a standby can compare itself before the primary is managed. */
+export async function writeProfile(server: Server): Promise<void> {
+  await server.write(FILE, JSON.stringify(await readProfile(server)));
 }
 
 export class ProfileUpkeep {
@@ -75,8 +96,11 @@ export class ProfileUpkeep {
 
   async #look(): Promise<void> {
     this.#lookAtMs = performance.now() + LOOK_EVERY_MS;
-    const profile = await readProfile(this.#server);
-    this.#unwritten = profile === (await this.#server.text(FILE)) ? null : profile;
+    const profile = JSON.stringify(await readProfile(this.#server));
+    const written = await this.#server.text(FILE);
+    this.#unwritten = written === null ? profile : null;
+    // No job runs while the group only observes, but the profile that `join` has written must not become outdated.
+    if (written !== null) await this.#server.write(FILE, profile);
   }
 
   async run(): Promise<void> {
@@ -85,69 +109,9 @@ export class ProfileUpkeep {
   }
 }
 
-/** The cautions of this server. `isStandby`: compare it with the other sites' primary. */
-export async function differences(
-  server: Server,
-  isStandby: boolean,
-  signal: AbortSignal,
-): Promise<string[]> {
-  try {
-    const ours: Profile = JSON.parse(await readProfile(server));
-    const asked = (isStandby ? server.others : []).flatMap((site) =>
-      server
-        .membersAt(site)
-        .map(async (address) => ({ site, theirs: await profileAt(server, address, signal) })),
-    );
-    const answers = await Promise.all(asked);
-    const compared = answers.flatMap(({ site, theirs }) =>
-      theirs === null || theirs instanceof Error ? [] : [compare(ours, theirs, site)],
-    );
-    // Without a profile, any server that could not be read may be the primary.
-    if (compared.length === 0) for (const { theirs } of answers) if (theirs instanceof Error) throw theirs;
-    return compared.flat();
-  } catch (error) {
-    return [
-      `pg_hba.conf and the settings could not be compared between the sites: ${(error as Error).message}`,
-    ];
-  }
-}
-
-/** Null: that server is down, is a standby, or has no profile yet because no agent manages it. */
-async function profileAt(
-  server: Server,
-  address: HostPort,
-  signal: AbortSignal,
-): Promise<Profile | Error | null> {
+/** The profile of the primary at that address. Null: it is a standby, or has no profile yet. */
+export async function fetchProfile(server: Server, address: HostPort): Promise<Profile | null> {
   const read = `SELECT encode(pg_read_binary_file('${FILE}', 0, (pg_stat_file('${FILE}', true)).size, true), 'base64') WHERE NOT pg_is_in_recovery()`;
-  const ask = (): Promise<string> => server.remote(address, (session) => session.run(read));
-  // The second try is for a server that was just starting.
-  const text = await ask().catch(async () =>
-    (await server.isListening(address, signal)) ? ask().catch((error: Error) => error) : "",
-  );
-  if (text instanceof Error) return text;
+  const text = await server.remote(address, (session) => session.run(read));
   return text === "" ? null : JSON.parse(Buffer.from(text, "base64").toString());
-}
-
-function compare(ours: Profile, theirs: Profile, site: SiteId): string[] {
-  const onlyIn = (one: Profile, other: Profile, where: string): string[] => {
-    const known = new Set([...other.rules, ...other.maps]);
-    return [...one.rules, ...one.maps]
-      .filter((line) => !known.has(line))
-      .map((line) => `\`${line}\` is only ${where}`);
-  };
-  const access = [...onlyIn(theirs, ours, `at ${site}`), ...onlyIn(ours, theirs, "here")];
-  // The first line that matches decides, so a repeated one has no effect.
-  if (access.length === 0 && [...new Set(ours.rules)].join() !== [...new Set(theirs.rules)].join())
-    access.push(`the lines have another order at ${site}`);
-  const settings = differingSettings(Object.keys(ours.settings), ours.settings, theirs.settings, site);
-  const found: string[] = [];
-  if (access.length > 0)
-    found.push(
-      `a move may change who can log in (${listed(access)}): give both servers the same pg_hba.conf and pg_ident.conf, and reload`,
-    );
-  if (settings.length > 0)
-    found.push(
-      `a move would change what clients get (${listed(settings)}): give both servers the same settings and packages`,
-    );
-  return found;
 }

@@ -1,5 +1,6 @@
 /** Shell commands that the guided setup prints for root. Each can be repeated. */
 import { stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { shellWord } from "../../../io/exec/shell-word.js";
 import { exists } from "../../../io/files.js";
 import type { Instance } from "./product.js";
@@ -16,7 +17,7 @@ export function appendTo(file: string, text: readonly string[]): string[] {
 }
 
 /** A name beside `path` that is not in use, for what it was before the setup. */
-async function nameForOld(path: string): Promise<string> {
+export async function nameForOld(path: string): Promise<string> {
   let name = `${path}.before-pointsman`;
   for (let number = 2; await exists(name); number++) name = `${path}.before-pointsman-${number}`;
   return name;
@@ -25,6 +26,17 @@ async function nameForOld(path: string): Promise<string> {
 /** Copies the file, with its owner and mode. Running the line again overwrites no earlier copy. */
 export async function keepCopy(file: string): Promise<string> {
   return `cp -p --backup=numbered ${shellWord(file)} ${shellWord(await nameForOld(file))}`;
+}
+
+/**
+ * Keeps the unit from starting while the data directory lacks `entry`. At a reboot, it would otherwise create half a
+ * database there, or a new one.
+ */
+export async function stayDownLines({ unit, data }: Instance, entry: string): Promise<string[]> {
+  const file = `/etc/systemd/system/${unit}.service.d/zz-pointsman-empty.conf`;
+  if (unit === null || (await exists(file))) return [];
+  const text = ["[Unit]", `ConditionPathExists=${join(data, entry).replaceAll("%", "%%")}`];
+  return [`mkdir -p ${shellWord(dirname(file))}`, ...appendTo(file, text), "systemctl daemon-reload"];
 }
 
 export function restartLine({ unit, name }: Instance, after: readonly string[]): string {

@@ -56,7 +56,7 @@ export interface Task {
 }
 
 export interface Needs {
-  /** Keys for the agent's file, besides `data`, `unit`, `bin` and `hosts`. */
+  /** Keys for the agent's file, besides `data`, `unit`, `bin` and `hosts`. A null takes one of those away. */
   readonly keys: object;
   /** Shell commands for root, which add what is missing. */
   readonly lines: readonly string[];

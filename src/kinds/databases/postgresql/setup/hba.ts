@@ -1,7 +1,21 @@
-/** The lines that pg_hba.conf lacks for the agents' role. */
-import { BlockList, isIP, isIPv6 } from "node:net";
+/** The lines that pg_hba.conf and pg_ident.conf lack: for the agents' role, and for the primary's clients. */
+import { isIPv6 } from "node:net";
 import { shellWord } from "../../../../io/exec/shell-word.js";
-import { appendTo } from "../../setup/lines.js";
+import { exists } from "../../../../io/files.js";
+import { printableLine } from "../../../../io/log/printable.js";
+import { appendTo, keepCopy, nameForOld, withInput } from "../../setup/lines.js";
+import type { AccessFiles } from "../hba-files.js";
+import {
+  addressRange,
+  matches,
+  mayOverlap,
+  nameRange,
+  parseRules,
+  REPLICATION,
+  type Rule,
+  TLS,
+} from "../hba-rule.js";
+import { type Access, type Parties, type Refusal, refusedMaps, refusedRules } from "../logins.js";
 
 const WITH_PASSWORD = ["scram-sha-256", "md5", "password", "trust"];
 
@@ -11,17 +25,21 @@ export interface Login {
   readonly databases: readonly string[];
 }
 
-/** Commands that make pg_hba.conf accept these logins. `text`: the file's present contents. */
-export function hbaLines(file: string, text: string, logins: readonly Login[]): string[] {
-  const rules = text.split("\n").map((line) => line.replace(/#.*/, "").trim().split(/\s+/));
+/** Commands that make pg_hba.conf accept these logins. `present`: its rules. */
+export function hbaLines(file: string, present: readonly string[], logins: readonly Login[]): string[] {
+  const rules = parseRules(present);
   const added: string[] = [];
   let isShadowed = false;
   for (const { user, address, databases } of logins) {
-    const methods = databases.map((database) => methodFor(rules, user, address, database));
+    const methods = databases.map((name) => {
+      const database = name === "replication" ? REPLICATION : nameRange(name);
+      return rules.find((rule) => matches(rule, [TLS, database, nameRange(user), addressRange(address)]))
+        ?.method;
+    });
     const missing = databases.filter((_, at) => !WITH_PASSWORD.includes(methods[at] ?? ""));
     if (missing.length === 0) continue;
     added.push(`host ${missing.join()} ${user} ${address}/${isIPv6(address) ? 128 : 32} scram-sha-256`);
-    isShadowed ||= methods.some((method) => method !== null && !WITH_PASSWORD.includes(method));
+    isShadowed ||= methods.some((method) => method !== undefined && !WITH_PASSWORD.includes(method));
   }
   // The first matching rule decides, so the new rules go to the top if an existing one would shadow them.
   return isShadowed
@@ -29,24 +47,69 @@ export function hbaLines(file: string, text: string, logins: readonly Login[]): 
     : appendTo(file, added);
 }
 
-/** The method of the first matching rule; null if none matches. Rules with host names, groups or files are ignored. */
-function methodFor(
-  rules: readonly string[][],
-  user: string,
-  address: string,
-  database: string,
-): string | null {
-  const family = isIPv6(address) ? "ipv6" : "ipv4";
-  for (const [type, databases = "", users = "", range = "", method = ""] of rules) {
-    const names = database === "replication" ? [database] : [database, "all"];
-    if (type !== "host" && type !== "hostssl") continue;
-    if (!databases.split(",").some((name) => names.includes(name))) continue;
-    if (!users.split(",").some((name) => name === user || name === "all")) continue;
-    const [network = "", bits = ""] = range.split("/");
-    const subnet = new BlockList();
-    if (isIP(network) === isIP(address) && /^\d+$/.test(bits))
-      subnet.addSubnet(network, Number(bits), family);
-    if (range === "all" || subnet.check(address, family)) return method;
+export interface Admission {
+  /** Commands that add the primary's lines to the standby's files. */
+  readonly lines: readonly string[];
+  /** What the standby would still refuse after them. */
+  readonly left: readonly Refusal[];
+}
+
+export async function admitClients(
+  { hba, ident }: AccessFiles,
+  theirs: Access,
+  ours: Access,
+  parties: Parties,
+): Promise<Admission> {
+  const [atEnd, atTop] = [planRules(theirs, ours, parties, false), planRules(theirs, ours, parties, true)];
+  const { added, left } = atTop.left.length < atEnd.left.length ? atTop : atEnd;
+  const lines: string[] = [];
+  if (added.length > 0) {
+    const prepend = `cat - ${shellWord(await nameForOld(hba))} > ${shellWord(hba)}`;
+    lines.push(
+      await keepCopy(hba),
+      ...(added === atTop.added ? withInput(prepend, added) : appendTo(hba, added)),
+    );
   }
-  return null;
+  const maps = refusedMaps(theirs, ours, parties);
+  const mapLines = maps.map(({ text }) => text).filter(isPlain);
+  if (mapLines.length > 0 && (await exists(ident))) lines.push(await keepCopy(ident));
+  return {
+    lines: [...lines, ...appendTo(ident, mapLines)],
+    left: [...left, ...maps.filter(({ text }) => !isPlain(text))],
+  };
+}
+
+/** The primary's rules to add at one end of the standby's file, and what is refused even then. */
+function planRules(
+  theirs: Access,
+  ours: Access,
+  parties: Parties,
+  isAtTop: boolean,
+): { added: string[]; left: Refusal[] } {
+  const all = parseRules(theirs.rules);
+  const present = new Set(isAtTop ? [] : parseRules(ours.rules).map(({ key }) => key));
+  const needed = new Set<Rule>();
+  for (const { text } of refusedRules(theirs, ours, parties)) {
+    const upTo = all.slice(0, all.findIndex((rule) => rule.text === text) + 1);
+    const rules = withExceptions(upTo).filter(({ key }) => !present.has(key));
+    if (rules.every((rule) => !rule.isPartial && isPlain(rule.text)))
+      for (const rule of rules) needed.add(rule);
+  }
+  const added = all.filter((rule) => needed.has(rule)).map(({ text }) => text);
+  const rules = isAtTop ? [...added, ...ours.rules] : [...ours.rules, ...added];
+  return { added, left: refusedRules(theirs, { ...ours, rules }, parties) };
+}
+
+/** The last rule, and the earlier ones that make exceptions to it. Alone, it would admit whom the primary rejects. */
+function withExceptions(rules: readonly Rule[]): Rule[] {
+  const kept = rules.slice(-1);
+  for (const rule of rules.slice(0, -1).reverse())
+    if (kept.some(({ method, scope }) => method !== rule.method && mayOverlap(scope, rule.scope)))
+      kept.push(rule);
+  return kept;
+}
+
+/** Whether a terminal shows the line as it is, and the server reads it as one line. */
+function isPlain(line: string): boolean {
+  return printableLine(line) === line && !/\ufffd|\\$/.test(line);
 }

@@ -7,7 +7,7 @@ import { exists } from "../../../../io/files.js";
 import { list } from "../../directory.js";
 import { run } from "../../programs.js";
 import { sitesAddresses } from "../../setup/addresses.js";
-import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
+import { appendTo, restartHarm, restartLine, setAside, stayDownLines, withInput } from "../../setup/lines.js";
 import {
   type Instance,
   type Needs,
@@ -17,16 +17,22 @@ import {
   type Start,
   type Task,
 } from "../../setup/product.js";
+import { configured } from "../drift.js";
+import { readRules } from "../hba-files.js";
 import { Installation, type PostgresqlConfig } from "../installation.js";
+import { writeProfile } from "../profile.js";
 import { LIMITS, SETTINGS, unmetGrants, unmetSettings } from "../requirements.js";
 import { Server, SIGNAL } from "../server.js";
 import { SETTINGS_FILE, type Settings } from "../settings.js";
+import { clientNeeds } from "./clients.js";
 import { hbaLines } from "./hba.js";
 import { storePassword, verifierOf } from "./login.js";
+import { behindScript, SUSE_BIN } from "./suse.js";
 
 const DEBIAN = "/etc/postgresql";
 const USER = "pointsman";
 const QUERY_MS = 15_000;
+const RELOAD = "SELECT FROM pg_reload_conf(), pg_sleep(1);";
 
 export const POSTGRESQL: Product = {
   names: /^post(gres|master)/,
@@ -39,9 +45,13 @@ export const POSTGRESQL: Product = {
       throw new SetupError(
         "Patroni manages this server, and the agent must work with it: see docs/guides/patroni.md",
       );
-    return (place.site === serving ? atPrimary(server, task) : atStandby(server, task)).finally(() =>
-      server.sql.end(),
-    );
+    // An older server would refuse the login's options, or the script.
+    const version = await versionOf(server);
+    if (Number(version) < 15)
+      throw new SetupError(`the server has version ${version}: the agent needs PostgreSQL 15 or later`);
+    const prepare = place.site === serving ? atPrimary : atStandby;
+    const changes = await prepare(server, task).finally(() => server.sql.end());
+    return { keys: (await findsPrograms(server)) ? { bin: null } : {}, ...changes };
   },
 };
 
@@ -62,7 +72,8 @@ async function installed(): Promise<Start[]> {
   return starts;
 }
 
-async function locate({ unit, pid, argv: [program = "", ...words], env }: Start): Promise<Instance | null> {
+async function locate({ unit, pid, argv, env }: Start): Promise<Instance | null> {
+  const [program = "", ...words] = await behindScript(argv);
   if (!/^(postgres|postmaster|pg_ctl)$/.test(basename(program))) return null;
   const running = pid === null ? undefined : await readlink(`/proc/${pid}/cwd`);
   const given = words.includes("-D") ? words[words.indexOf("-D") + 1] : env["PGDATA"];
@@ -83,25 +94,32 @@ async function locate({ unit, pid, argv: [program = "", ...words], env }: Start)
     bin,
     config,
   };
+  if (text === null) return instance;
   const files = new Installation(configOf(instance, {}));
-  const port = text === null ? null : Number(await configured(files, config, "port"));
-  // Keep `bin` only if the agent cannot find the programs itself, as with an empty directory, which shows no version. A
-  // fixed `bin` would be wrong after a major upgrade.
-  const usual = new Installation({ ...files.config, bin: null });
-  const isUsual = /^\/usr\/(lib\/postgresql\/|pgsql-)\d+\/bin$/.test(bin);
-  const isFound = isUsual && (await usual.program("postgres").catch(() => "")) === join(bin, "postgres");
-  return { ...instance, port, bin: isFound ? null : bin };
+  return { ...instance, port: Number(await configured(files, optionsFor(config), "port")) };
 }
 
-/** The value of a setting with which the server would start. Reading it needs no database. */
-async function configured(files: Installation, config: string, name: string): Promise<string> {
-  const options = ["-D", dirname(config), `--config-file=${config}`];
-  // -C must come first, or `postgres` does not leave a running server's directory alone.
-  const command = [...(await files.owner()).prefix, await files.program("postgres"), "-C", name, ...options];
-  return run(`reading ${config}`, command, { timeoutMs: QUERY_MS });
+/**
+ * Whether the agent finds the programs itself, which it may not with an empty directory, since that shows no version.
+ * Then it needs no `bin`, which would be wrong after a major upgrade.
+ */
+async function findsPrograms({ config }: Server): Promise<boolean> {
+  const found = await new Installation({ ...config, bin: null }).program("postgres").catch(() => "");
+  return /^\/usr\/(lib\/postgresql\/|pgsql-)\d+\/bin\//.test(found) && dirname(found) === config.bin;
 }
 
-async function atPrimary(server: Server, task: Task): Promise<Needs> {
+/** The server's options for this configuration file. */
+function optionsFor(config: string): string[] {
+  return ["-D", dirname(config), `--config-file=${config}`];
+}
+
+async function versionOf(server: Server): Promise<string> {
+  return /\d+/.exec(await run("postgres", [await server.program("postgres"), "-V"]))?.[0] ?? "";
+}
+
+type Changes = Omit<Needs, "keys">;
+
+async function atPrimary(server: Server, task: Task): Promise<Changes> {
   const { sql } = server;
   const settings = await settingsOf(server);
   if (settings["in_hot_standby"] === "on") throw notServing(task);
@@ -113,11 +131,13 @@ async function atPrimary(server: Server, task: Task): Promise<Needs> {
   const verifier = verifierOf(password, stored);
   const statements = (await unmetGrants(USER, sql, verifier)).map((one) => `${one.sql};`);
   if (stored !== "" && stored !== verifier) statements.push(`ALTER ROLE ${USER} PASSWORD '${verifier}';`);
+  // The check reports a profile that cannot be made.
+  await writeProfile(server).catch(() => {});
   const needs = await reconfigure(server, task, settings, {});
   return { ...needs, lines: [...withInput(await psqlOf(server, settings), statements), ...needs.lines] };
 }
 
-async function atStandby(server: Server, task: Task): Promise<Needs> {
+async function atStandby(server: Server, task: Task): Promise<Changes> {
   const { instance, serving } = task;
   const source = server.address(serving);
   const ask = (query: string): Promise<string> =>
@@ -132,7 +152,7 @@ async function atStandby(server: Server, task: Task): Promise<Needs> {
   const theirs: Settings = JSON.parse(await ask(SETTINGS));
   if (theirs["in_hot_standby"] === "on") throw notServing(task);
   const version = `${theirs["server_version_num"]}`.slice(0, 2);
-  const own = /\d+/.exec(await run("postgres", [await server.program("postgres"), "-V"]))?.[0];
+  const own = await versionOf(server);
   if (own !== version)
     throw new SetupError(
       `site ${serving} runs PostgreSQL ${version}, but the one here is ${own}: install that version`,
@@ -143,13 +163,34 @@ async function atStandby(server: Server, task: Task): Promise<Needs> {
     (await server.text(SIGNAL)) !== null &&
     (await server.control()).system === (await ask("SELECT system_identifier FROM pg_control_system()"));
   if (isStandby)
-    return reconfigure(server, task, instance.pid === null ? null : await settingsOf(server), theirs);
+    return reconfigureStandby(server, task, instance.pid === null ? null : await settingsOf(server), theirs);
   // A configuration inside the data directory comes with the copy.
   const isCopied = instance.config?.startsWith(`${instance.data}/`);
-  const needs = isCopied ? { keys: {}, lines: [] } : await reconfigure(server, task, null, theirs);
-  if (!hasDatabase) return needs;
+  const stayDown = SUSE_BIN.test(`${instance.bin}`) ? await stayDownLines(instance, "PG_VERSION") : [];
+  const prepare = hasDatabase ? reconfigure : reconfigureStandby;
+  const needs = isCopied ? { lines: [] } : await prepare(server, task, null, theirs);
+  if (!hasDatabase) return { ...needs, lines: [...needs.lines, ...stayDown] };
   const { lines, harm } = await setAside(instance, await describeData(server));
-  return { keys: {}, lines: [...needs.lines, ...lines], harm };
+  return { lines: [...needs.lines, ...stayDown, ...lines], harm };
+}
+
+/** What the agent needs and, once it has that, what the primary's clients need. */
+async function reconfigureStandby(
+  server: Server,
+  task: Task,
+  running: Settings | null,
+  theirs: Settings,
+): Promise<Changes> {
+  const changes = await reconfigure(server, task, running, theirs);
+  if (changes.lines.length > 0) return changes;
+  const options = optionsFor(running?.["config_file"] ?? `${task.instance.config}`);
+  const { logins, notes } = await clientNeeds(server, task.serving, options).catch(({ message }: Error) => ({
+    logins: [],
+    notes: [`warning: the access rules and settings were not compared: ${message}`],
+  }));
+  const reload =
+    running === null || logins.length === 0 ? [] : withInput(await psqlOf(server, running), [RELOAD]);
+  return { lines: [], logins: [...logins, ...reload], notes };
 }
 
 async function settingsOf(server: Server): Promise<Settings> {
@@ -179,9 +220,10 @@ async function reconfigure(
   task: Task,
   running: Settings | null,
   theirs: Settings,
-): Promise<Needs> {
+): Promise<Changes> {
   const { instance, isSynchronous } = task;
   const config = running?.["config_file"] ?? `${instance.config}`;
+  const options = optionsFor(config);
   const unmetIn = (settings: Settings): { name: string; wanted: unknown; takes: string }[] => [
     ...unmetSettings(server, settings, isSynchronous),
     ...LIMITS.filter((name) => Number(settings[name]) < Number(theirs[name])).map((name) => ({
@@ -198,7 +240,7 @@ async function reconfigure(
     "max_slot_wal_keep_size",
     ...LIMITS,
   ]))
-    next[name] = await configured(server, config, name);
+    next[name] = await configured(server, options, name);
   const pending = running === null ? [] : unmetIn(running);
   // The running server may have a setting from its command line.
   const missing = unmetIn(next).filter(
@@ -211,18 +253,18 @@ async function reconfigure(
       .map(({ name, wanted }) => `${name} = ${wanted}`);
   const access = await accessLines(
     server,
-    running?.["hba_file"] ?? (await configured(server, config, "hba_file")),
+    running?.["hba_file"] ?? (await configured(server, options, "hba_file")),
   );
   const lines = [
     ...appendTo(config, textFor(false)),
     ...appendTo(server.path(SETTINGS_FILE), textFor(true)),
     ...access,
   ];
-  if (running === null) return { keys: {}, lines };
+  if (running === null) return { lines };
   if (pending.some(({ takes }) => takes === "restart"))
-    return { keys: {}, lines: [...lines, restartLine(instance, lines)], harm: restartHarm(instance) };
-  const reload = pending.length + access.length === 0 ? [] : ["SELECT FROM pg_reload_conf(), pg_sleep(1);"];
-  return { keys: {}, lines: [...lines, ...withInput(await psqlOf(server, running), reload)] };
+    return { lines: [...lines, restartLine(instance, lines)], harm: restartHarm(instance) };
+  const reload = pending.length + access.length === 0 ? [] : [RELOAD];
+  return { lines: [...lines, ...withInput(await psqlOf(server, running), reload)] };
 }
 
 /**
@@ -230,7 +272,7 @@ async function reconfigure(
  * configuration, and the virtual address for the test write.
  */
 async function accessLines(server: Server, file: string): Promise<string[]> {
-  return hbaLines(file, await readFile(file, "utf8"), [
+  return hbaLines(file, await readRules(server, file), [
     ...(await sitesAddresses(server.config.hosts)).map((address) => ({
       user: USER,
       address,
