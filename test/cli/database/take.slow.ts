@@ -183,6 +183,10 @@ scene("PostgreSQL", "a standby in SUSE's layout is found again once it is empty"
   // The script would create a new database, which the next `join` would have to move aside again.
   await b.run("systemctl start postgresql");
   assert.deepEqual(blockIn(await b.take(port)), block);
+  // Nothing leads to a server without a unit once it is stopped, so what was found at first must be kept.
+  await b.run(`cd /; runuser -u postgres -- sh -ec 'cd; PATH=/usr/lib/postgresql/15/bin:$PATH
+    initdb -N own; pg_ctl -D $PWD/own -l own.log -o "-p ${port}" start'`);
+  assert.equal(blockIn(await b.take(port, "yes"))["data"], "/var/lib/postgresql/own");
 });
 
 scene(

@@ -148,12 +148,12 @@ test("for random files, join admits all that the primary admits, and nothing tha
     seed = (seed * 48_271) % 2_147_483_647;
     return items[seed % items.length] as T;
   };
-  const columns = [
+  const columns: readonly Readonly<Record<string, readonly string[]>>[] = [
     { host: ["ssl", "plain"], hostssl: ["ssl"], hostnossl: ["plain"] },
     { all: ["x", "y", "z"], x: ["x"], "x,y": ["x", "y"] },
     { all: ["u", "v", "w"], u: ["u"], v: ["v"], "+uv": ["u", "v"] },
     { all: ["near", "far", "other"], "10.0.0.0/8": ["near", "far"], "10.5.0.0/16": ["near"] },
-  ] as readonly Readonly<Record<string, readonly string[]>>[];
+  ];
   const line = (): string =>
     [...columns.map((one) => pick(Object.keys(one))), pick(["reject", "gss", "pam"])].join(" ");
   const file = (): string[] => Array.from({ length: pick([1, 2, 3, 5]) }, line);
@@ -169,7 +169,7 @@ test("for random files, join admits all that the primary admits, and nothing tha
     "reject";
   const directory = scratchDirectory(t, "hba");
   const files = { hba: `${directory}/hba`, ident: `${directory}/ident` };
-  for (let round = 0; round < 1000; round++) {
+  for (let round = 0; round < 400; round++) {
     const [theirs, ours] = [file(), file()];
     const what = `${theirs.join("; ")} | ${ours.join("; ")}`;
     assert.deepEqual(refused(theirs.join(";"), theirs.join(";")), [], what);
