@@ -6,7 +6,7 @@ import { shellWord } from "../../../../io/exec/shell-word.js";
 import { exists } from "../../../../io/files.js";
 import { list } from "../../directory.js";
 import { run } from "../../programs.js";
-import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
+import { appendTo, restartHarm, restartLine, setAside, stayDownLines, withInput } from "../../setup/lines.js";
 import {
   type Instance,
   type Needs,
@@ -128,7 +128,7 @@ async function atStandby(server: Server, task: Task, file: string, signal: Abort
     return reconfigure(server, instance, file, own, { running, client: await clientOf(server, instance) });
   const lines = [
     ...(await reconfigure(server, instance, file, own, null)).lines,
-    ...(await stayDownLines(instance)),
+    ...(await stayDownLines(instance, "mysql")),
   ];
   if (instance.pid === null && (await server.dataFiles()).length === 0) return { lines };
   const aside = await setAside(instance, await describeData(server), ["*.pem", "*.flag", basename(file)]);
@@ -221,17 +221,6 @@ async function reconfigure(
     return { lines: [...lines, restartLine(instance, lines)], harm: restartHarm(instance) };
   const statements = Object.entries(pending).map(([name, value]) => `SET GLOBAL ${name} = ${value};`);
   return { lines: [...lines, ...withInput(live.client, statements)] };
-}
-
-/**
- * Keeps the unit from starting on an empty data directory. At a reboot, it would otherwise create half a database
- * there, or a new one.
- */
-async function stayDownLines({ unit, data }: Instance): Promise<string[]> {
-  const file = `/etc/systemd/system/${unit}.service.d/zz-pointsman-empty.conf`;
-  if (unit === null || (await exists(file))) return [];
-  const text = ["[Unit]", `ConditionPathExists=${join(data, "mysql").replaceAll("%", "%%")}`];
-  return [`mkdir -p ${shellWord(dirname(file))}`, ...appendTo(file, text), "systemctl daemon-reload"];
 }
 
 async function describeData(server: Server): Promise<string> {
