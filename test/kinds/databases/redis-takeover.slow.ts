@@ -1,11 +1,14 @@
 /** What could keep a current replica of Redis or Valkey from taking over, each on real servers. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { COPY_STALL_MS_MAX, DATABASE_REPLY_BYTES_MAX } from "../../../src/io/limits/databases.js";
 import { readSeal } from "../../../src/kinds/databases/redis/seal.js";
+import { Server } from "../../../src/kinds/databases/redis/server.js";
 import { Session } from "../../../src/kinds/databases/redis/session.js";
+import { compareWith } from "../../../src/kinds/databases/redis/setup/differences.js";
 import { PASSWORD } from "../../e2e/harness/data/redis-client.js";
 import { makeCertificates } from "../../support/database-certificates.js";
 import { freePort } from "../../support/ports.js";
@@ -25,6 +28,50 @@ async function cautions(site: Site): Promise<string> {
   for (const { code, message } of faults)
     assert.ok(code === "database_caution" && message.length <= 400, message);
   return faults.map(({ message }) => message).join("\n");
+}
+
+async function missingLogins(site: Site): Promise<string> {
+  const faults = (await site.database.check(false)).filter(({ code }) => code === "login_missing");
+  for (const { message, blocks } of faults) {
+    assert.ok(!blocks && message.length <= 400, message);
+    assert.doesNotMatch(message, /[0-9a-f]{16}|sesame/);
+  }
+  return faults.map(({ message }) => message).join("\n");
+}
+
+const APP = "on >sesame ~shop:* &news +@read +set +publish";
+/** The application's user as a standby may have it, and what the agent must say. Null: no such user; no fault. */
+const STANDBY_USERS: readonly (readonly [rules: string | null, why: RegExp | null])[] = [
+  [null, /^only site a admits `app`: /],
+  [`${APP} off`, /`app` \(it is off here\)/],
+  [`${APP} >other <sesame`, /`app` \(it lacks a password here\)/],
+  [`${APP} -@write`, /it lacks \+set here/],
+  [`${APP} resetkeys %R~shop:*`, /it lacks ~shop:\* here/],
+  [`${APP} resetkeys ~shop:2*`, /it lacks ~shop:\* here/],
+  [`${APP} resetchannels`, /it lacks &news here/],
+  [`${APP} nopass`, null],
+  [`${APP} -set (~shop:* +set)`, null],
+  ["off >old reset ON >sesame >other allkeys allchannels allcommands -flushall", null],
+  [APP, null],
+];
+
+/** Why the server refuses the application; null: it does not, or only because it is a replica. */
+async function refusal(site: Site): Promise<string | null> {
+  try {
+    await site.call("AUTH app sesame", "GET shop:1", "PUBLISH news 1", "SET shop:1 1");
+    return null;
+  } catch (error) {
+    const { message } = error as Error;
+    assert.match(message, /^(READONLY|WRONGPASS|NOPERM)/);
+    return message.startsWith("READONLY") ? null : message;
+  }
+}
+
+/** Compares the agent's verdict with what the application then meets. */
+async function judge(site: Site, why: RegExp | null, tryIt: () => Promise<string | null>): Promise<void> {
+  const verdict = await missingLogins(site);
+  assert.match(verdict, why ?? /^$/);
+  assert.equal((await tryIt()) !== null, why !== null, verdict);
 }
 
 /** Gives both running servers a TLS port beside the plain one, and moves the agents to it. */
@@ -133,16 +180,13 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
       "CONFIG SET maxmemory-policy allkeys-lru notify-keyspace-events Ex",
     ];
     await a.call(...changes);
-    await b.call("ACL SETUSER app on >second ~* +get");
+    await b.call("ACL SETUSER app on >first >second ~* +get +set +del");
     const text = await cautions(b);
     assert.match(
       text,
       /maxmemory-policy is noeviction here and allkeys-lru at a; notify-keyspace-events is empty/,
     );
-    assert.match(
-      text,
-      /__proto__ exists only at a; app has other passwords at a; app is .*\+get here.*\+set/,
-    );
+    assert.match(text, /__proto__ exists only at a; app has other passwords at a; app is .*\+del.* here/);
     for (const password of ["first", "second"])
       assert.ok(!text.includes(createHash("sha256").update(password).digest("hex").slice(0, 8)), text);
     assert.equal(await told(a), "");
@@ -159,6 +203,91 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     assert.equal(await told(b), "");
     await b.call("ACL SETUSER app +get");
     assert.match(await cautions(b), /differ \(app has .*-get only at a\)/);
+  },
+
+  "a login is missing exactly if the application is refused at the standby": async (a, b) => {
+    await a.call(`ACL SETUSER app ${APP}`);
+    assert.equal(await refusal(a), null);
+    for (const [rules, why] of STANDBY_USERS) {
+      await b.call(rules === null ? "ACL DELUSER app" : `ACL SETUSER app reset ${rules}`);
+      await judge(b, why, () => refusal(b));
+    }
+    await b.call("ACL DELUSER app");
+    b.intended = ["app"];
+    await b.restartAgent();
+    assert.equal(await cautions(b), "as intended, only site a admits `app`");
+    // A user that the primary does not admit either is no missing login.
+    b.intended = [];
+    await b.restartAgent();
+    await a.call("ACL SETUSER app off");
+    assert.match(await cautions(b), /app exists only at a/);
+    await b.call("CONFIG SET requirepass other");
+    assert.match(await missingLogins(b), /`default` \(it lacks a password here\)/);
+    await assert.rejects(b.call("PING"));
+  },
+
+  "a stopped standby's files are judged as its next start would read them": async (a, b) => {
+    await a.call(`ACL SETUSER app ${APP}`);
+    await b.kill();
+    assert.match(await told(b), /^only site a admits `app`: [^\n]*$/);
+    await b.shell('mkdir "$0.d"; echo "include $0.d/*.conf" >> "$0.conf"');
+    for (const [rules, why] of STANDBY_USERS) {
+      writeFileSync(`${b.config.data}.d/app.conf`, rules === null ? "" : `USER "app" ${rules}\n`);
+      await judge(b, why, () => b.start().then(() => refusal(b)));
+      await b.kill();
+    }
+    await a.call("CONFIG SET maxmemory 1gb notify-keyspace-events KEA busy-reply-threshold 99");
+    assert.match(await told(b), /maxmemory is 0 here and 1073741824 at a/);
+    await b.shell(
+      `printf '%s\\n' 'maxmemory 1GB' 'notify-keyspace-events "EKA"' 'lua-time-limit 99' >> "$0.conf"`,
+    );
+    assert.doesNotMatch(await told(b), /settings/);
+  },
+
+  "the users that join offers admit the application after a restart and a failover": async (a, b) => {
+    const offer = async (isRunning: boolean): Promise<string> => {
+      const { logins } = await compareWith(new Server(b.config, b.place), a.id, isRunning);
+      return logins.join("\n");
+    };
+    const accept = async (isRunning: boolean): Promise<void> => {
+      const script = await offer(isRunning);
+      assert.match(script, /^# user app on .*#\(hidden\) ~shop:\*/m);
+      assert.doesNotMatch(script, new RegExp(`[0-9a-f]{64}|sesame|${PASSWORD}`));
+      await exec("sh", "-ec", script);
+      assert.equal(await offer(isRunning), "");
+    };
+    await a.call(`ACL SETUSER app ${APP}`, "ACL SETUSER a.b/(c on >odd (~x +get)");
+    await b.shell(`printf '%s\\n' 'user app off' 'user a.b/(c off' 'user apple on >own' >> "$0.conf"`);
+    const before = readFileSync(b.config.config, "utf8");
+    await accept(true);
+    assert.equal(await refusal(b), null);
+    assert.equal(readFileSync(`${b.config.config}.before-pointsman`, "utf8"), before);
+    await b.kill();
+    await b.start();
+    assert.deepEqual([await refusal(b), await b.call("AUTH apple own")], [null, "OK"]);
+
+    // With an `aclfile`, even the default user's password must be there.
+    await b.kill();
+    await b.shell(`grep '^user pointsman' "$0.conf" > "$0.acl"; sed -i '/^user/d' "$0.conf"
+      echo "aclfile $0.acl" >> "$0.conf"`);
+    assert.match(await missingLogins(b), /`app`; `default`/);
+    await accept(false);
+    await b.does(STOP, rejoin(a));
+    assert.equal(await told(b), "");
+    await a.kill();
+    await b.does(PROMOTE, SYNC);
+    assert.deepEqual([await refusal(b), await b.call("GET shop:1")], [null, "1"]);
+  },
+
+  "a replica whose append-only file cannot be examined stays fit, and says so": async (_, b) => {
+    for (const damage of ['rm "$0"/*/*.base.*', 'rm "$0"/*/*.manifest']) {
+      await b.rewrite();
+      assert.equal(await told(b), "");
+      await b.shell(damage);
+      assert.match(await cautions(b), /^the append-only file could not be checked: .*appendonly\.aof/);
+      const { role, following, problem } = await b.database.read();
+      assert.deepEqual([role, following, problem], ["standby", "a", undefined]);
+    }
   },
 
   "the standby names a module and databases that it lacks": async (a, b) => {

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import type { DataJob } from "../../../src/core/agent/database/job.js";
 import { type Epoch, type SiteId, siteId } from "../../../src/core/base/ids.js";
 import { type Branch, shortfall } from "../../../src/core/model/database/history.js";
-import type { Database } from "../../../src/kinds/databases/contract.js";
+import type { Database, DatabasePlace } from "../../../src/kinds/databases/contract.js";
 import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { killScript } from "../../../src/kinds/databases/programs.js";
 import { asBoth, PROCESSES } from "../../../src/kinds/databases/redis/seal.js";
@@ -33,6 +33,8 @@ export class Site {
   readonly config: RedisConfig;
   readonly port: number;
   database: Database;
+  /** For the next start of the agent. */
+  intended: readonly string[] = [];
 
   constructor(id: string, config: RedisConfig) {
     this.id = siteId(id);
@@ -41,10 +43,20 @@ export class Site {
     this.database = this.#open({});
   }
 
+  get place(): DatabasePlace {
+    const { id: site, config, intended } = this;
+    return {
+      group: "shop",
+      site,
+      stateDir: `${config.data}.state`,
+      addresses: [],
+      intended,
+      hasLease: "true",
+    };
+  }
+
   #open(changes: Partial<RedisConfig>): Database {
-    const stateDir = `${this.config.data}.state`;
-    const place = { group: "shop", site: this.id, stateDir, addresses: [], hasLease: "true" };
-    return openDatabase({ ...this.config, ...changes }, place);
+    return openDatabase({ ...this.config, ...changes }, this.place);
   }
 
   async restartAgent(changes: Partial<RedisConfig> = {}): Promise<void> {

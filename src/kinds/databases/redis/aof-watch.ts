@@ -40,7 +40,7 @@ export class AofWatch {
 
   /** Never rejects. While the disk is slow, it answers with the previous result. */
   async read(session: Session): Promise<AofState> {
-    this.#looking ??= this.#look(session)
+    this.#looking ??= examineAof(session, this.#data)
       .catch((): AofState => "unknown")
       .then((state) => {
         [this.#last, this.#looking] = [state, null];
@@ -60,28 +60,30 @@ export class AofWatch {
     await session.call("BGREWRITEAOF");
     return "the append-only file had a gap, and is being rewritten";
   }
+}
 
-  async #look(session: Session): Promise<AofState> {
-    const manifest = await readManifest(session, this.#data);
-    if (manifest === null) return "fine";
-    const { directory, name, base, logs } = manifest;
-    // The sizes are read before the server's count, so that new writes cannot pass for a gap.
-    const files = await Promise.all([...base, ...logs].map((file) => stat(file)));
-    const { fields } = await session.info();
-    if (fields["aof_rewrite_in_progress"] === "1") {
-      // Only the first rewrite puts new writes in a temporary file. A crash may have left such a file behind, but any
-      // later rewrite begins by updating the manifest.
-      const [draft, listing] = await Promise.all([
-        stat(join(directory, `temp-${name}.incr`)).catch(nullIfMissing),
-        stat(join(directory, `${name}.manifest`)).catch(nullIfMissing),
-      ]);
-      return draft !== null && draft.mtimeMs >= (listing?.mtimeMs ?? 0) ? "rewriting" : "fine";
-    }
-    // The server schedules a failed rewrite again only if it was the first.
-    if (fields["aof_rewrite_scheduled"] === "1")
-      return fields["aof_last_bgrewrite_status"] === "ok" ? "fine" : "unwritten";
-    // On a full disk the server cuts off a partial write, but later goes on behind it. It does not count that gap.
-    const bytes = files.reduce((sum, { size }) => sum + size, 0);
-    return bytes > Number(fields["aof_current_size"]) ? "damaged" : "fine";
+/** Rejects if the files do not show their state. */
+export async function examineAof(session: Session, data: string): Promise<AofState> {
+  const manifest = await readManifest(session, data);
+  if (manifest === null) return "fine";
+  const { directory, name, base, logs } = manifest;
+  // The sizes are read before the server's count, so that new writes cannot pass for a gap.
+  const files = await Promise.all([...base, ...logs].map((file) => stat(file)));
+  const { fields } = await session.info();
+  if (fields["aof_rewrite_in_progress"] === "1") {
+    // Only the first rewrite puts new writes in a temporary file. A crash may have left such a file behind, but any
+    // later rewrite begins by updating the manifest.
+    const [draft, listing] = await Promise.all([
+      stat(join(directory, `temp-${name}.incr`)).catch(nullIfMissing),
+      stat(join(directory, `${name}.manifest`)).catch(nullIfMissing),
+    ]);
+    return draft !== null && draft.mtimeMs >= (listing?.mtimeMs ?? 0) ? "rewriting" : "fine";
   }
+  // The server schedules a failed rewrite again only if it was the first.
+  if (fields["aof_rewrite_scheduled"] === "1")
+    return fields["aof_last_bgrewrite_status"] === "ok" ? "fine" : "unwritten";
+  if (files.length === 0) throw new DatabaseError(`${join(directory, name)}.manifest is unreadable or empty`);
+  // On a full disk the server cuts off a partial write, but later goes on behind it. It does not count that gap.
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  return bytes > Number(fields["aof_current_size"]) ? "damaged" : "fine";
 }

@@ -1,17 +1,21 @@
 /** What is missing for a failover, each with its remedy. Changes nothing. */
-import { readFile, realpath, stat } from "node:fs/promises";
+import { realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/status/readiness.js";
+import { listed } from "../differences.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
+import { examineAof } from "./aof-watch.js";
+import { readSettings } from "./config-file.js";
 import { bufferProblem, obstacles } from "./full-sync.js";
 import { readMarker } from "./marker.js";
 import { readSeal } from "./seal.js";
 import type { Server } from "./server.js";
 import { type Fields, isRefused, type Session } from "./session.js";
 import { expiring, NO_TLS, streamProblem } from "./tls.js";
-import { settingDifferences, userDifferences } from "./unreplicated.js";
+import { settingDifferences, userFaults } from "./unreplicated.js";
+import { storedUsers } from "./users.js";
 
 type Add = (message: string, blocks?: boolean) => void;
 
@@ -69,22 +73,32 @@ export async function check(server: Server, signal: AbortSignal, isFirst: boolea
     return faults;
   }
   const own = server.connect(signal);
+  const compare = async (session: Session | null, source: Session, site: SiteId): Promise<void> => {
+    if (!(await source.info()).isPrimary) return;
+    await caution("the settings", settingDifferences(server, session, source, site).then(settingsProblem));
+    const addAll = (found: readonly HostFault[]): null => {
+      faults.push(...found);
+      return null;
+    };
+    await caution("the users", userFaults(server, session, source, site).then(addAll));
+  };
   const checkSource = async (site: SiteId): Promise<void> => {
     const source = await server.connect(signal, server.address(site), 2000);
+    // A standby stays stopped until its group is enabled.
+    if (await own.then(() => false, isRefused)) return compare(null, source, site);
     // A failure of this site's server is reported below.
     const ours = await own.then((session) => session.info()).catch(() => null);
     if (ours === null) return;
     for (const message of await obstacles(server, ours, source, site)) add(message);
     const session = await own;
     await caution("TLS", streamProblem(server, session, site, signal));
-    if (ours.isPrimary || !(await source.info()).isPrimary) return;
-    await caution("the settings", settingDifferences(session, source, site));
-    await caution("the users", userDifferences(server, session, source, site));
+    if (!ours.isPrimary) await compare(session, source, site);
   };
   const checkOwn = async (session: Session): Promise<void> => {
     await checkServer(server, session, add);
     if (faults.some(({ blocks }) => blocks)) return;
     await caution(config, restartProblem(server));
+    await caution("the append-only file", requireAofState(server, session));
     await caution("the certificates", expiring(server, session));
     await caution("the buffer for replicas", bufferProblem(session));
   };
@@ -109,18 +123,24 @@ export async function check(server: Server, signal: AbortSignal, isFirst: boolea
   return faults;
 }
 
+function settingsProblem(differences: readonly string[]): string | null {
+  if (differences.length === 0) return null;
+  return `a move would change settings (${listed(differences)}): align them in each server's file, and use \`CONFIG SET\` or restart`;
+}
+
+/** A reading takes an unknown state for a sound one, so that it blocks no failover. */
+async function requireAofState({ config: { data } }: Server, session: Session): Promise<null> {
+  // A rewrite may replace the files during the first look.
+  await examineAof(session, data).catch(() => examineAof(session, data));
+  return null;
+}
+
 /** What the running server has, but would lose at a restart because its configuration file lacks it. */
 async function restartProblem({ config: { config, user } }: Server): Promise<string | null> {
-  const lines = (await readFile(config, "utf8"))
-    .split("\n")
-    .map((line) => line.replace(/["']/g, "").trim().split(/\s+/));
-  const values = (name: string): string[] =>
-    lines.filter(([first]) => first?.toLowerCase() === name).map(([, value = ""]) => value);
-  // The settings may be in another included file.
-  if (values("include").some((path) => path !== `${config}.pointsman`)) return null;
-  const missing = values("appendonly").at(-1)?.toLowerCase() === "yes" ? [] : ["`appendonly yes`"];
-  if (!["default", ...values("user")].includes(user) && !values("aclfile").at(-1))
-    missing.push(`the user ${user}`);
+  const [{ appendonly }, { users, file }] = [await readSettings(config), await storedUsers(config)];
+  const missing = appendonly?.toLowerCase() === "yes" ? [] : ["`appendonly yes`"];
+  if (!users.has(user))
+    missing.push(`the user ${user}${file === config ? "" : ` (which belongs in ${file})`}`);
   return missing.length === 0 ? null : `a restart would lose ${missing.join(" and ")}: add that to ${config}`;
 }
 
@@ -131,8 +151,6 @@ async function listensElsewhere(server: Server, signal: AbortSignal): Promise<bo
 
 async function checkServer(server: Server, session: Session, add: Add): Promise<void> {
   const { config, data, user } = server.config;
-  if (/^redis_version:[1-6]\./m.test(await session.call("INFO", "server")))
-    return add("this Redis is too old: install version 7 or later", true);
   const { fields, run, isPrimary } = await session.info();
   const settings = await session.settings("dir", "append*", "log*", "replica-read-only", "tls-replication");
   const paths = [

@@ -173,6 +173,12 @@ export class Session {
     const text = `${what} at ${this.#where} failed: ${message.replace(/, with args.*/s, "") || code}`;
     if (/^ERR (unknown command|Command .* not found)/.test(message))
       throw new DatabaseError(`${text}: remove its \`rename-command\``, "database_setup");
+    // Earlier versions take only one section.
+    if (what === "INFO" && message.startsWith("ERR syntax"))
+      throw new DatabaseError(
+        `Redis at ${this.#where} is too old: install version 7 or later`,
+        "database_setup",
+      );
     // Where only one end speaks TLS, the other hangs up or waits.
     if (what === "AUTH" && /ECONNRESET|EPIPE/.test(code))
       throw new DatabaseError(`${text}: if that is a \`tls-port\`, set \`tls\`, with a client certificate`);

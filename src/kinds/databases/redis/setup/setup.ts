@@ -2,11 +2,12 @@
  * Redis and Valkey in the guided setup. The agent logs in as the default user, whose password a standby needs for the
  * clients anyway. It gets a user of its own only where it cannot log in as the default one.
  */
-import { createHash } from "node:crypto";
 import { readFile, readlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { shellWord } from "../../../../io/exec/shell-word.js";
+import { matchesWildcard } from "../../../../io/wildcards.js";
 import { list } from "../../directory.js";
+import { run } from "../../programs.js";
 import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
 import {
   type Instance,
@@ -18,13 +19,18 @@ import {
   type Task,
 } from "../../setup/product.js";
 import { unmetSettings } from "../check.js";
+import { readSettings } from "../config-file.js";
 import { readSeal, STANDBY } from "../seal.js";
 import { NAMES, type RedisConfig, Server } from "../server.js";
 import type { Fields, Info } from "../session.js";
-import { readSettings } from "./config-file.js";
+import { hashOf } from "../users.js";
+import { authLines, clientOf } from "./client.js";
+import { compareWith } from "./differences.js";
 
 const KINDS = ["redis", "valkey"] as const;
 const OWN_USER = "pointsman";
+/** The files in the server's `dir` that are not data. */
+const SPARED = ["*.conf", "*.pointsman", "*.acl", "*.before-pointsman*"];
 
 type Login = Pick<RedisConfig, "user" | "secretFile">;
 
@@ -38,7 +44,10 @@ export const REDIS_FAMILY: Product = {
   names: /^(redis|valkey)(?!-sentinel)/,
   installed,
   locate,
-  needs: (task) => (task.place.site === task.serving ? atPrimary(task) : atStandby(task)),
+  async needs(task) {
+    await requireVersion(task);
+    return task.place.site === task.serving ? atPrimary(task) : atStandby(task);
+  },
 };
 
 async function installed(): Promise<Start[]> {
@@ -74,6 +83,15 @@ function serverOf({ instance: { kind, data, unit, bin, config }, hosts, place }:
   return new Server({ kind: product, data, unit, bin, config: `${config}`, hosts, ...login }, place);
 }
 
+/** Asks the program, because a standby may be stopped, and the oldest servers do not even take the agent's login. */
+async function requireVersion(task: Task): Promise<void> {
+  const server = serverOf(task, { user: "default", secretFile: null });
+  const program = await server.program(`${server.config.kind}-server`);
+  const version = / v=([1-6]\.\S+)/.exec(await run(program, [program, "--version"]))?.[1];
+  if (version !== undefined)
+    throw new SetupError(`the server has version ${version}: the agent needs Redis 7 or later`);
+}
+
 /** Reads a site's server; null if it refuses the login. `via`: another address of that server. */
 async function look(server: Server, site = server.place.site, via?: string): Promise<Seen | null> {
   const session = await server
@@ -97,7 +115,7 @@ function keysOf({ config: { kind, config, user, secretFile } }: Server): object 
 }
 
 function userRules(password: string): string {
-  return `${OWN_USER} on #${createHash("sha256").update(password).digest("hex")} +@all`;
+  return `${OWN_USER} on #${hashOf(password)} +@all`;
 }
 
 async function atPrimary(task: Task): Promise<Needs> {
@@ -136,7 +154,10 @@ async function atStandby(task: Task): Promise<Needs> {
   const { config } = server.config;
   const login = await loginLines(server);
   const seen = instance.pid === null ? null : await look(server).catch(() => null);
-  if (seen?.info.isPrimary === false) return reconfigure(server, instance, seen, login);
+  const withDifferences = async (needs: Needs): Promise<Needs> =>
+    needs.lines.length > 0 ? needs : { ...needs, ...(await compareWith(server, serving, seen !== null)) };
+  if (seen?.info.isPrimary === false)
+    return withDifferences(await reconfigure(server, instance, seen, login));
   const next = await readSettings(config);
   if (seen === null && instance.pid !== null && /^(?!127\.0\.0\.1 0$)\S+ \d+$/.test(next["replicaof"] ?? ""))
     throw new SetupError(
@@ -152,13 +173,11 @@ async function atStandby(task: Task): Promise<Needs> {
         ...withInput(`cat > ${shellWord(`${config}.pointsman`)}`, STANDBY.split("\n")),
         ...appendTo(config, [`include "${config}.pointsman"`]),
       ];
-  if (instance.pid === null && !(await server.hasFiles()))
-    return { keys: keysOf(server), lines: [...lines, ...seal] };
-  const aside = await setAside(instance, await describeData(server, instance, next), [
-    "*.conf",
-    "*.pointsman",
-    "*.acl",
-  ]);
+  const isData = (name: string): boolean =>
+    !["lost+found", ...SPARED].some((one) => matchesWildcard(name, one));
+  if (instance.pid === null && !(await list(instance.data)).some(isData))
+    return withDifferences({ keys: keysOf(server), lines: [...lines, ...seal] });
+  const aside = await setAside(instance, await describeData(server, instance, next), SPARED);
   return { keys: keysOf(server), lines: [...lines, ...seal, ...aside.lines], harm: aside.harm };
 }
 
@@ -202,7 +221,7 @@ async function reconfigure(
   seen: Seen | null,
   first: readonly string[],
 ): Promise<Needs> {
-  const { config, kind, user, secretFile } = server.config;
+  const { config, kind } = server.config;
   const unmetIn = (settings: Fields): (readonly [string, string])[] => [
     ...unmetSettings(settings),
     // The server must listen on all addresses, because it cannot bind a virtual one that arrives after its start.
@@ -214,9 +233,7 @@ async function reconfigure(
   if (!hasLog) text.push(`logfile ${kind}.log`);
   const stored = [...first, ...appendTo(config, text)];
   if (seen === null) return { keys: keysOf(server), lines: stored };
-  const { host, port } = server.address();
-  const words = [await server.program(`${kind}-cli`), "-e", "-h", host, "-p", `${port}`];
-  const client = [...words, ...(user === "default" ? [] : ["--user", user])].map(shellWord).join(" ");
+  const client = await clientOf(server);
   const live = unmetIn(seen.settings).map(
     ([name, value]) => `${client} CONFIG SET ${name} ${shellWord(value)}`,
   );
@@ -226,11 +243,7 @@ async function reconfigure(
       `while ${client} INFO persistence | grep -qE 'aof_rewrite_(in_progress|scheduled):1'; do sleep 1; done`,
       `${client} INFO persistence | grep aof_last_bgrewrite_status:ok`,
     );
-  const auth =
-    secretFile === null || live.length === 0
-      ? []
-      : [`export REDISCLI_AUTH="$(cat ${shellWord(secretFile)})"`];
-  const lines = [...auth, ...live, ...stored];
+  const lines = [...(live.length === 0 ? [] : authLines(server)), ...live, ...stored];
   if (seen.settings["logfile"]) return { keys: keysOf(server), lines };
   return {
     keys: keysOf(server),
