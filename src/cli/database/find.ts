@@ -8,7 +8,7 @@ import { MYSQL_FAMILY } from "../../kinds/databases/mysql/setup/setup.js";
 import { POSTGRESQL } from "../../kinds/databases/postgresql/setup/setup.js";
 import { run } from "../../kinds/databases/programs.js";
 import { REDIS_FAMILY } from "../../kinds/databases/redis/setup/setup.js";
-import type { Instance, Product, Start } from "../../kinds/databases/setup/product.js";
+import { type Instance, type Product, SetupError, type Start } from "../../kinds/databases/setup/product.js";
 import { notReady } from "../join/codes.js";
 
 const PRODUCTS: readonly Product[] = [POSTGRESQL, MYSQL_FAMILY, REDIS_FAMILY];
@@ -96,11 +96,15 @@ async function unitNames(): Promise<string[]> {
 async function findStopped(port: number): Promise<Found> {
   const units = await unitNames();
   const all = new Map<string, Found>();
+  const refusals = new Set<string>();
   for (const product of PRODUCTS) {
     const listed = await Promise.all(units.filter((name) => product.names.test(name)).map(showUnit));
     for (const start of [...listed, ...(await product.installed())]) {
       // A unit that is broken, or that runs some other program, must not hide the right one.
-      const instance = await product.locate(start).catch(() => null);
+      const instance = await product.locate(start).catch((error) => {
+        if (error instanceof SetupError) refusals.add(`${start.unit}: ${error.message}`);
+        return null;
+      });
       if (instance !== null && !all.has(instance.data)) all.set(instance.data, { product, instance });
     }
   }
@@ -119,5 +123,6 @@ async function findStopped(port: number): Promise<Found> {
     all.size === 0
       ? `this host has no database for port ${port}: install the same package as at the other site`
       : `this host has no database for port ${port}, only ${[...all.values()].map(describe).join(", and ")}: give the right one that port, or install it`,
+    ...refusals,
   );
 }

@@ -79,6 +79,7 @@ for (const product of Object.keys(LAB_DATABASES))
       assert.equal(await site.run(`stat -c '%a %U' ${SECRET}`), "600 root");
     }
     assert.doesNotMatch(second, /WITH DATA|HAVE DATA/);
+    if (product !== "PostgreSQL") assert.doesNotMatch(second, /setting differs|Some clients/);
     // A reboot must neither make a second primary, nor fill the directory with what a copy would stumble over.
     await b.shutDown();
     await b.boot();
@@ -201,9 +202,58 @@ scene(
     await until("it has the accounts", () => b.run(`mariadb -e "SHOW GRANTS FOR pointsman@'10.0.2.1'"`));
     const output = await b.take(port, password, "yes");
     assert.match(output, /RESTART/);
-    assert.doesNotMatch(output, /MOVE|server_id/);
+    assert.doesNotMatch(output, /MOVE|server_id|setting differs/);
+    await a.run("mariadb -e 'SET GLOBAL wait_timeout = 600'");
+    assert.match(await b.take(port), /A setting differs: wait_timeout is 28800 here and 600 at a/);
     await a.run("mariadb -e 'SET GLOBAL read_only = ON'");
     await assert.rejects(b.take(port), /site a is meant to serve, but/);
+  },
+);
+
+scene(
+  "MariaDB",
+  "a stopped standby with SUSE's unit is found, and compared",
+  async (a, b, { port, data }) => {
+    await a.take(port, "yes");
+    await a.run("mariadb -e \"SET GLOBAL sql_mode = 'ANSI_QUOTES'\"");
+    const helper = "/opt/suse/libexec/mysql/mysql-systemd-helper";
+    await b.run(`systemctl stop mariadb; mkdir -p /opt/suse/libexec/mysql /opt/suse/sbin
+    ln -s /usr/sbin/mariadbd /opt/suse/sbin; ln -s /usr/bin /opt/suse/bin
+    printf '[mysqld]\\nsocket = /run/mysqld/mysqld.sock\\n' > /etc/my.cnf`);
+    await b.addUnits({ "mariadb.service.d/suse.conf": `[Service]\nExecStart=\nExecStart=${helper} start` });
+    b.write("/opt/suse/sbin/mysqld", "#!/bin/sh\necho mysqld Ver 10.6.18-MariaDB\n");
+    await b.run("chmod +x /opt/suse/sbin/mysqld");
+    await assert.rejects(b.take(port), /mariadb: the server has version 10\.6/);
+    await b.run("ln -sf mariadbd /opt/suse/sbin/mysqld");
+    const output = await b.take(port, a.read(SECRET).trim(), "yes");
+    const block = blockIn(output);
+    assert.deepEqual([block["data"], block["unit"], block["config"]], [data, "mariadb", "/etc/my.cnf"]);
+    assert.match(output, /A setting differs: sql_mode has .*ANSI_QUOTES only at a/);
+    assert.deepEqual(blockIn(await b.take(port)), block);
+  },
+);
+
+scene(
+  "Redis",
+  "the users that the standby lacks are offered, and may be declined",
+  async (a, b, database) => {
+    const { port, unit, data } = database;
+    await a.take(port, "yes");
+    await a.run(`export REDISCLI_AUTH="$(cat ${SECRET})"
+    redis-cli ACL SETUSER app on '>sesame' '~*' +@all; redis-cli CONFIG SET maxmemory 1gb`);
+    const file = `${data}/users.acl`;
+    await b.run(`install -o redis -m 640 /dev/null ${file}; echo 'aclfile ${file}' >> /etc/redis/redis.conf`);
+    const declined = await b.take(port, a.read(SECRET).trim(), "yes", "no");
+    assert.match(declined, /# user app on #\(hidden\).*will not be ready.*maxmemory is 0 here/s);
+    assert.doesNotMatch(declined, /[0-9a-f]{64}/);
+    assert.deepEqual([blockIn(declined)["unit"], b.read(file)], [unit, ""]);
+    await b.take(port, "yes");
+    assert.doesNotMatch(await b.take(port), /These lines/);
+    await b.run(
+      `systemctl start ${unit}; [ -e ${file}.before-pointsman ]; ! grep ^maxmemory /etc/redis/redis.conf`,
+    );
+    const ping = "REDISCLI_AUTH=sesame redis-cli -h 10.0.2.1 --user app ACL WHOAMI";
+    await until("the application is admitted", async () => (await a.run(ping)) === "app");
   },
 );
 

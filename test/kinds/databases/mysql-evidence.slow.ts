@@ -1,6 +1,8 @@
 /** Restored and intact MySQL and MariaDB servers whose binary logs are purged, unreadable or elsewhere. */
 import assert from "node:assert/strict";
 import { appendFileSync, realpathSync, renameSync, symlinkSync } from "node:fs";
+import { createConnection, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isShortOf } from "../../../src/core/agent/database/confirmations.js";
 import { exec } from "../../e2e/harness/data/mysql-instance.js";
@@ -139,6 +141,31 @@ paired("a replica whose tables are older than its logs elsewhere is unfit, and r
   await b.reads(({ problem, following }) => problem?.includes("tables are older") && following === undefined);
   assert.match(await b.join(a, (await b.waitsForConsent(a)).id), /after a copy$/);
 });
+
+paired(
+  "a replica whose tables cannot be compared with its logs stays fit, and says so",
+  async ({ a, b }, t) => {
+    await b.moveLogs();
+    await b.join(a);
+    // The agent reaches its server through a relay, which can hang up on the query for InnoDB's position.
+    let isFailing = true;
+    const relay = createServer((client) => {
+      const server = createConnection(b.file("../s"));
+      client.on("data", (bytes) => isFailing && bytes.includes("Innodb_lsn_flushed") && client.destroy());
+      pipeline(client, server, client, () => server.destroy());
+    }).listen({ path: b.file("../relay"), writableAll: true });
+    t.after(() => void relay.close());
+    appendFileSync(b.keys.config, `socket=${b.file("../relay")}\n`);
+    await b.reopen();
+    await b.reads(({ following, problem }) => following === a.id && problem === undefined);
+    const [caution, ...others] = await b.database.check(false);
+    assert.deepEqual([caution?.code, others], ["database_caution", []]);
+    assert.match(`${caution?.message}`, /tables are older than its binary log could not be checked/);
+    isFailing = false;
+    await b.reads(({ following }) => following === a.id);
+    assert.equal(await b.faults(), "");
+  },
+);
 
 paired("a replica that is restored as its source dies is short of what it confirmed", async ({ a, b }) => {
   const backup = await b.backUp();

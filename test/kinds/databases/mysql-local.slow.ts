@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import mysql from "mysql2/promise";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../src/io/limits/databases.js";
 import { Session } from "../../../src/kinds/databases/mysql/session.js";
 import { exec } from "../../e2e/harness/data/mysql-instance.js";
+import { makeCertificates } from "../../support/database-certificates.js";
 import { until } from "../../support/until.js";
 import { alone, paired, type Site } from "./mysql.fixture.js";
 
@@ -20,6 +22,130 @@ async function cautions(site: Site): Promise<string> {
   );
   return faults.map(({ message }) => message).join("\n");
 }
+
+async function missingLogins(site: Site): Promise<string> {
+  const faults = await site.database.check(false);
+  for (const { message } of faults) assert.doesNotMatch(message, /[0-9a-f]{16}|sesame|be compared with/i);
+  const missing = faults.filter(({ code }) => code === "login_missing");
+  for (const { message, blocks } of missing) assert.ok(!blocks && message.length <= 400, message);
+  return missing.map(({ message }) => message).join("\n");
+}
+
+/** Whether an application can log in over the network, and read its table. */
+async function admits({ host, port }: Site, user: string, hasTls = false): Promise<boolean> {
+  const login = {
+    host,
+    port,
+    user,
+    password: "sesame",
+    ...(hasTls && { ssl: { rejectUnauthorized: false } }),
+  };
+  try {
+    const connection = await mysql.createConnection(login);
+    await connection.query("SELECT * FROM shop.numbers").finally(() => connection.destroy());
+    return true;
+  } catch (error) {
+    assert.notEqual((error as NodeJS.ErrnoException).code, "ECONNREFUSED");
+    return false;
+  }
+}
+
+function createUser(name: string, identified = "BY 'sesame'"): string {
+  return `CREATE USER IF NOT EXISTS ${name} IDENTIFIED ${identified}; GRANT SELECT ON shop.* TO ${name}`;
+}
+
+paired(
+  "an account that replication has missed is a missing login, until it is repeated",
+  async ({ a, b }) => {
+    const isNamed = async (why: RegExp, repair: string): Promise<void> => {
+      assert.match(await missingLogins(b), why);
+      assert.deepEqual([await admits(a, "web"), await admits(b, "web")], [true, false], `${why}`);
+      await a.sql(repair);
+      // The replica may not have the repair yet.
+      assert.equal(await missingLogins(b), "");
+      await b.equals(a);
+      assert.ok(await admits(b, "web"), repair);
+    };
+    await a.sql(`SET sql_log_bin = 0; ${createUser("web")}`);
+    b.intended = ["web@%"];
+    await b.reopen();
+    assert.equal(await cautions(b), "as intended, only site a admits `web@%`");
+    b.intended = [];
+    await b.reopen();
+    await isNamed(/^only site a admits `web@%`: repeat/, createUser("web"));
+    assert.equal(await a.faults(), "");
+
+    await b.secretly("ALTER USER web ACCOUNT LOCK");
+    await isNamed(/`web@%` \(it is locked/, "ALTER USER web ACCOUNT UNLOCK");
+    await b.secretly("ALTER USER web REQUIRE SSL");
+    await isNamed(/requires TLS here/, "ALTER USER web REQUIRE NONE");
+    await b.secretly("REVOKE SELECT ON shop.* FROM web");
+    await isNamed(/lacks SELECT on shop\.\* here/, "GRANT SELECT ON shop.* TO web");
+    await b.secretly("ALTER USER web IDENTIFIED BY 'other'");
+    const setAgain = "ALTER USER web IDENTIFIED BY 'sesame'";
+    if (a.isMysql) {
+      assert.match(await cautions(b), /passwords of web@% cannot be compared/);
+      await a.sql(setAgain);
+    } else await isNamed(/another password here/, setAgain);
+    await a.sql("CREATE ROLE clerk; SET sql_log_bin = 0; GRANT clerk TO web");
+    assert.match(await missingLogins(b), /lacks the role clerk here/);
+
+    // Neither wider rights, nor an account that nobody can use, nor one that is on its way are missing.
+    await b.secretly("REVOKE SELECT ON shop.* FROM web; GRANT SELECT ON *.* TO web; GRANT clerk TO web");
+    await a.sql("SET sql_log_bin = 0; CREATE USER former ACCOUNT LOCK");
+    await b.delay(2);
+    await a.sql(createUser("late"));
+    assert.equal(await cautions(b), "");
+    await a.kill();
+    await b.lead();
+    assert.deepEqual([await admits(b, "web"), await admits(b, "late")], [true, true]);
+  },
+);
+
+paired("options that refuse a login are named, also while the standby is stopped", async ({ a, b }) => {
+  const top = a.file("../../tls");
+  makeCertificates(top, { server: `IP:${a.host}` }, "mysql");
+  const isMysql8 = `${await a.sql("SELECT @@version")}`.startsWith("8.");
+  const ofMysql = isMysql8
+    ? ["mysql_native_password", "mysql_native_password=ON"]
+    : ["auth_socket", "plugin_load_add=auth_socket.so"];
+  const [plugin, loaded] = a.isMysql ? ofMysql : ["ed25519", "plugin_load_add=auth_ed25519"];
+  const open = `skip_name_resolve=OFF\nmax_connect_errors=4294967295\n${loaded}
+    ssl_cert=${top}/server.crt\nssl_key=${top}/server.key\n`;
+  const original = readFileSync(b.keys.config, "utf8");
+  const configure = async (lines: string): Promise<void> => {
+    await b.kill();
+    writeFileSync(b.keys.config, original + lines);
+    await b.reopen();
+  };
+  await a.kill();
+  appendFileSync(a.keys.config, open);
+  await a.lead();
+  await configure(open);
+  assert.equal(await missingLogins(b), "");
+  await b.join(a);
+  const identified = a.isMysql ? `WITH ${plugin} BY 'sesame'` : `VIA ${plugin} USING PASSWORD('sesame')`;
+  await a.sql(`${createUser("web")}; ${createUser("plugged", identified)}; CREATE USER named@'web.example'`);
+  await b.equals(a);
+  assert.equal(await missingLogins(b), "");
+  assert.deepEqual([await admits(b, "web"), await admits(b, "web", true)], [true, true]);
+
+  const isNamed = async (lines: string, why: RegExp): Promise<void> => {
+    await configure(lines);
+    assert.match(await missingLogins(b), why);
+    await b.start();
+    assert.match(await missingLogins(b), why);
+  };
+  await isNamed(`${open}require_secure_transport=ON\n`, /admits `logins without TLS` \([^)]*\): /);
+  assert.deepEqual([await admits(a, "web"), await admits(b, "web")], [true, false]);
+  await isNamed(
+    a.isMysql ? "tls_version=\n" : "skip_ssl\n",
+    /`logins with TLS`.*`named@web.example` \(skip_name_resolve.*`plugged@%` \(the plugin \w+ is not loaded/,
+  );
+  assert.deepEqual([await admits(a, "web", true), await admits(b, "web", true)], [true, false]);
+  // The client library has only this one of the plugins.
+  if (isMysql8) assert.deepEqual([await admits(a, "plugged"), await admits(b, "plugged")], [true, false]);
+});
 
 paired("events move with the primary", async ({ a, b }) => {
   for (const site of [a, b]) appendFileSync(site.keys.config, "event_scheduler = ON\n");
@@ -102,14 +228,10 @@ paired("differences and changed settings are repaired or named", async ({ a, b }
   assert.deepEqual([await a.faults(), await b.faults()], ["", ""]);
   const plugin = a.isMysql ? "auth_socket SONAME 'auth_socket.so'" : "ed25519 SONAME 'auth_ed25519'";
   await a.sql(`SET GLOBAL sql_mode = CONCAT(@@global.sql_mode, ',ANSI_QUOTES'), GLOBAL time_zone = '+02:00',
-    GLOBAL init_connect = "SET @key = 'sesame'"; INSTALL PLUGIN ${plugin};
-    SET sql_log_bin = 0; CREATE USER early IDENTIFIED BY 'sesame'`);
+    GLOBAL init_connect = "SET @key = 'sesame'"; INSTALL PLUGIN ${plugin}`);
   const found = await cautions(b);
   assert.match(found, /ANSI_QUOTES only at a; time_zone is \S+ here and \+02:00 at a; init_connect differs/);
-  assert.match(
-    found,
-    /lacks plugins of site a \((auth_socket|ed25519)\).*\n.*lacks accounts of site a \(early@%\)/,
-  );
+  assert.match(found, /lacks plugins of site a \((auth_socket|ed25519)\)/);
   assert.doesNotMatch(found, /sesame/);
 
   const [name, wrong, right] = b.isMysql ? ["super_read_only", "OFF", "1"] : ["event_scheduler", "ON", "OFF"];

@@ -31,6 +31,8 @@ export class Site extends Instance {
   database: Database;
   /** The group's virtual address. */
   address: string;
+  /** For the next start of the agent. */
+  intended: readonly string[] = [];
 
   constructor(kind: ProductName, bin: string, top: string, id: string, hosts: Hosts) {
     const home = join(top, id);
@@ -58,6 +60,7 @@ export class Site extends Instance {
       site: this.id,
       stateDir: this.file("../state"),
       addresses: [this.address],
+      intended: this.intended,
       hasLease,
     };
     return openDatabase({ ...this.config, hosts }, place);

@@ -22,17 +22,12 @@ const SETTINGS = `lower_case_table_names sql_mode old_mode time_zone character_s
   log_bin_trust_function_creators skip_name_resolve partial_revokes mandatory_roles activate_all_roles_on_login
   default_password_lifetime proxy_protocol_networks binlog_row_image binlog_row_metadata`.split(/\s+/);
 
-/** Queries for what a replica may lack, with the remedies. Accounts differ if they are older than replication. */
+/** Queries for what a replica may lack, with the remedies. */
 const LISTS = [
   [
     "plugins",
     "SELECT plugin_name FROM information_schema.plugins WHERE plugin_status = 'ACTIVE' AND plugin_type NOT IN ('INFORMATION SCHEMA', 'REPLICATION')",
     "install or enable them here",
-  ],
-  [
-    "accounts",
-    "SELECT CONCAT(user, '@', host) FROM mysql.user WHERE BINARY host <> BINARY LOWER(@@hostname)",
-    "repeat their `CREATE USER IF NOT EXISTS` and `GRANT` on the primary",
   ],
   [
     "time zone tables",
@@ -48,11 +43,29 @@ export async function readVariables(session: Session, signal: AbortSignal): Prom
 
 function asClientsSee(variables: Row): Row {
   const { time_zone, system_time_zone, tx_isolation, transaction_isolation = tx_isolation } = variables;
+  const seconds = variables["max_statement_time"];
   return {
     ...variables,
     transaction_isolation,
+    // A stopped server's program prints these two in another form.
+    max_statement_time: seconds && `${Number(seconds)}`,
+    secure_file_priv: variables["secure_file_priv"]?.replace(/(?<=.)\/$/, ""),
     time_zone: time_zone === "SYSTEM" ? system_time_zone : time_zone,
   };
+}
+
+/** A promotion turns the scheduler on if the option file does. */
+export async function oncePromoted(server: Server, variables: Row): Promise<Row> {
+  return isOn((await server.options())["event_scheduler"])
+    ? { ...variables, event_scheduler: "ON" }
+    : variables;
+}
+
+/** Each variable that clients would notice, and that differs from those at `site`. */
+export function settingDifferences(ours: Row, theirs: Row, site: SiteId): string[] {
+  const found = differingSettings(SETTINGS, asClientsSee(ours), asClientsSee(theirs), site);
+  // The value is not shown, because it is SQL and may hold a secret.
+  return ours["init_connect"] === theirs["init_connect"] ? found : [...found, "init_connect differs"];
 }
 
 /** How this replica differs from its source at `site`. */
@@ -65,12 +78,7 @@ export async function differences(
 ): Promise<string[]> {
   const found = await immovableEvents(server, own, source, signal);
   const [ours, theirs] = await Promise.all([readVariables(own, signal), readVariables(source, signal)]);
-  // A promotion turns the scheduler on if the option file does.
-  const scheduler = isOn((await server.options())["event_scheduler"]) ? "ON" : ours["event_scheduler"];
-  const promoted = asClientsSee({ ...ours, event_scheduler: scheduler });
-  const settings = differingSettings(SETTINGS, promoted, asClientsSee(theirs), site);
-  // The value is not shown, because it is SQL and may hold a secret.
-  if (ours["init_connect"] !== theirs["init_connect"]) settings.push("init_connect differs");
+  const settings = settingDifferences(await oncePromoted(server, ours), theirs, site);
   if (settings.length > 0)
     found.push(
       `clients would meet other settings after a move (${listed(settings)}): make the option files agree, and restart or use SET GLOBAL`,
@@ -107,6 +115,12 @@ export async function restoreCautions({ logFile }: State, variables: Row): Promi
       `binary logs are deleted after ${seconds} s, ${risk}: set \`binlog_expire_logs_seconds\` to ${KEEP_SECONDS} or more`,
     );
   return found;
+}
+
+/** Says that the readings cannot recognise a restore of `data` alone. They count the server as fit. */
+export function oldTablesCautions({ oldTables: { failure } }: Server): string[] {
+  if (failure === null) return [];
+  return [`whether this server's tables are older than its binary log could not be checked: ${failure}`];
 }
 
 /** Finds settings with which a new primary, which has no replica at first, would hold its commits. */

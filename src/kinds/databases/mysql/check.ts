@@ -9,6 +9,7 @@ import { isLogElsewhere } from "./binary-log.js";
 import {
   differences,
   filterCautions,
+  oldTablesCautions,
   readVariables,
   restartCautions,
   restoreCautions,
@@ -16,6 +17,7 @@ import {
   semiSyncCautions,
 } from "./cautions.js";
 import { strandedEvents } from "./events.js";
+import { runningLoginFaults, stoppedLoginFaults } from "./logins.js";
 import { missingGrants, requireCopyable, requireSpace } from "./proof.js";
 import { requireOneChannel } from "./replica.js";
 import { isOn, type Server } from "./server.js";
@@ -110,16 +112,27 @@ export async function check(server: Server, reportsDown: boolean, isFirst: boole
           checkOwn(server, session, add, reportsDown, signal),
         )
       : null;
+    const compare = async (site: SiteId, primary: Session): Promise<void> => {
+      const failed = (what: string, { message }: Error): [] => {
+        add(`${what} could not be compared with site ${site}: ${message}`, "caution");
+        return [];
+      };
+      const own = server.session();
+      const follows = ours?.upstream?.site === site;
+      const logins = follows
+        ? runningLoginFaults(server, own, site, primary, signal)
+        : stoppedLoginFaults(server, site, primary, signal);
+      faults.push(...(await logins.catch((error: Error) => failed("the logins", error))));
+      const found = follows
+        ? await differences(server, own, site, primary, signal).catch((error) => failed("this server", error))
+        : [];
+      own.end();
+      for (const caution of found) add(caution, "caution");
+    };
     const checkSite = async (site: SiteId, remote: Session): Promise<void> => {
       const theirs = await readState(server, remote, signal);
       if (ours !== null) requireDistinct(ours, theirs, site);
-      if (ours?.upstream?.site === site && theirs.isWritable) {
-        const own = server.session();
-        const found = await differences(server, own, site, remote, signal)
-          .catch((error: Error) => [`this server could not be compared with site ${site}: ${error.message}`])
-          .finally(() => own.end());
-        for (const caution of found) add(caution, "caution");
-      }
+      if (theirs.isWritable && !ours?.isWritable) await compare(site, remote);
       const bytes = await requireCopyable(server, site, remote, signal);
       if (hasDatabase) await requireSpace(server, bytes, signal);
     };
@@ -195,6 +208,7 @@ async function checkOwn(
     ...(await restartCautions(server, required, variables)),
     ...(filter === undefined ? filterCautions(status) : []),
     ...semiSyncCautions(variables),
+    ...oldTablesCautions(server),
     // Nothing is wrong until a restore, so `status` does not repeat these.
     ...(isByHand ? await restoreCautions(state, variables) : []),
     ...(state.isWritable ? await schedulerCautions(server, variables) : []),

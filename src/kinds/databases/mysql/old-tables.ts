@@ -9,6 +9,8 @@ import type { Session } from "./session.js";
 import type { State } from "./state.js";
 
 export class OldTables {
+  /** Why the last reading could not tell; null: it could. */
+  failure: string | null = null;
   readonly #server: Server;
   /** InnoDB's position when the server was first seen with these GTIDs. */
   #last: (Pick<State, "logged" | "logFile"> & { readonly id: string; readonly redo: number }) | null = null;
@@ -17,6 +19,13 @@ export class OldTables {
 
   constructor(server: Server) {
     this.#server = server;
+  }
+
+  /** For readings: a failure must not keep a standby from taking over. A rejoin looks again, and insists on it. */
+  async areSeen(session: Session, state: State): Promise<boolean> {
+    const answer = await this.areFound(session, state).catch((error: Error) => error);
+    this.failure = answer instanceof Error ? answer.message : null;
+    return answer === true;
   }
 
   /** Whether the tables are known to be older than the binary log. Each call also takes a sample. */

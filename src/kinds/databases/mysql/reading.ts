@@ -84,8 +84,7 @@ export class Reader {
     const applyMs = this.#applyMs(state);
     const history = historyOf(state, mark);
     this.logFile = state.logFile;
-    // A failed sample must not keep a standby from taking over. A rejoin takes another, and insists on it.
-    const hasOldTables = await server.oldTables.areFound(this.#session, state).catch(() => false);
+    const hasOldTables = await server.oldTables.areSeen(this.#session, state);
     if (isWritable) this.#writableOn = this.#session.connections;
     // Neither the agent nor a restart has made the server read-only. As a standby, it would be promoted again.
     const isClosedByHand =

@@ -16,10 +16,11 @@ import {
   type Start,
   type Task,
 } from "../../setup/product.js";
-import { readVariables, unmetOptions } from "../cautions.js";
+import { oncePromoted, readVariables, settingDifferences, unmetOptions } from "../cautions.js";
 import { blocksHosts, SETTINGS } from "../check.js";
 import { MARIADB } from "../mariadb.js";
 import { MYSQL } from "../mysql.js";
+import { nextVariables, printedVariables } from "../next-start.js";
 import { isOn, parseOptions, Server } from "../server.js";
 import { codeOf, type Row } from "../session.js";
 import { accountLines } from "./accounts.js";
@@ -54,7 +55,15 @@ export const MYSQL_FAMILY: Product = {
   },
 };
 
-async function locate({ unit, pid, argv: [program = "", ...words] }: Start): Promise<Instance | null> {
+/** SUSE's units start a script, which runs the server with the option file of the instance that it is given. */
+function unwrap(argv: readonly string[]): readonly string[] {
+  const [script = "", , instance = ""] = argv;
+  if (basename(script) !== "mysql-systemd-helper") return argv;
+  return [join(script, "../../../sbin/mysqld"), `--defaults-file=/etc/my${instance}.cnf`];
+}
+
+async function locate({ unit, pid, argv }: Start): Promise<Instance | null> {
+  const [program = "", ...words] = unwrap(argv);
   if (!/^(mysqld|mariadbd)$/.test(basename(program))) return null;
   const ask = (...options: string[]): Promise<string> =>
     run(program, [program, ...options], { timeoutMs: QUERY_MS });
@@ -71,11 +80,12 @@ async function locate({ unit, pid, argv: [program = "", ...words] }: Start): Pro
     );
   const config = words.find((word) => word.startsWith("--defaults-file="))?.replace(/.*?=/, "") ?? null;
   const printed = await ask(...(config === null ? [] : [`--defaults-file=${config}`]), "--print-defaults");
-  const { port = "3306", datadir = "/var/lib/mysql" } = parseOptions(`${printed} ${words.join(" ")}`);
+  const { port = "3306", datadir } = parseOptions([printed, ...words].join(" "));
   return {
     kind: dialect === MYSQL ? "mysql" : "mariadb",
     name: dialect.name,
-    data: pid === null ? resolve(datadir) : await readlink(`/proc/${pid}/cwd`),
+    data:
+      pid === null ? resolve(datadir ?? (await builtInData(program))) : await readlink(`/proc/${pid}/cwd`),
     port: Number(port),
     unit,
     pid,
@@ -84,6 +94,13 @@ async function locate({ unit, pid, argv: [program = "", ...words] }: Start): Pro
       : dirname(program).replace(/\/(sbin|libexec)$/, "/bin"),
     config,
   };
+}
+
+/** Each package chooses its own default. */
+async function builtInData(program: string): Promise<string> {
+  const { datadir } = await printedVariables([program, "--no-defaults"]);
+  if (datadir) return datadir;
+  throw new SetupError(`${program} does not say where its data is: add \`datadir\` to its option file`);
 }
 
 /** The option file that the server reads last, so that its settings win. */
@@ -124,13 +141,21 @@ async function atStandby(server: Server, task: Task, file: string, signal: Abort
   const step = 1 + Object.keys(task.hosts).sort().indexOf(server.place.site);
   const own = id === theirs["server_id"] ? { server_id: `${(Number(id) + step) % 2 ** 32}` } : {};
   const running = instance.pid === null ? null : await variablesOf(server, signal);
-  if (running !== null && (await server.state(signal)).upstream !== null)
-    return reconfigure(server, instance, file, own, { running, client: await clientOf(server, instance) });
+  const withNotes = async (changes: Changes): Promise<Changes> => {
+    if (changes.lines.length > 0) return changes;
+    const ours = running === null ? await nextVariables(server) : await oncePromoted(server, running);
+    const notes = settingDifferences(ours, theirs, serving).map((one) => `A setting differs: ${one}.`);
+    return { ...changes, notes };
+  };
+  if (running !== null && (await server.state(signal)).upstream !== null) {
+    const live = { running, client: await clientOf(server, instance) };
+    return withNotes(await reconfigure(server, instance, file, own, live));
+  }
   const lines = [
     ...(await reconfigure(server, instance, file, own, null)).lines,
     ...(await stayDownLines(instance, "mysql")),
   ];
-  if (instance.pid === null && (await server.dataFiles()).length === 0) return { lines };
+  if (instance.pid === null && (await server.dataFiles()).length === 0) return withNotes({ lines });
   const aside = await setAside(instance, await describeData(server), ["*.pem", "*.flag", basename(file)]);
   return { lines: [...lines, ...aside.lines], harm: aside.harm };
 }
