@@ -1,6 +1,7 @@
 /** The steps of `enable`: change the mode in the stored configuration, try that, confirm, and wait for the primary. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isMap } from "yaml";
+import type { HostCode } from "../../agent/host/host-error.js";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import { isUnheard } from "../../core/health/health.js";
@@ -15,6 +16,7 @@ import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
 import { CliError, calledOffError, EXIT } from "../exit-codes.js";
+import { reportOn } from "../follow/refused-clients.js";
 import { renderTrial } from "../render/config-change.js";
 import { type EnabledMode, renderEnabled, renderEnabling } from "../render/enable.js";
 import { withClient } from "../request/ask.js";
@@ -29,6 +31,9 @@ export interface EnableOptions extends ApplyOptions {
 }
 
 const POLL_MS = 200;
+/** Maximum wait for an agent's next check, and for its result to be logged. Unit: ms. */
+const ADDRESS_REPORT_MS = 6000;
+const ADDRESS_CODES: readonly string[] = ["address_configured", "hands_address_foreign"] satisfies HostCode[];
 
 export async function enable(id: string, options: EnableOptions, cli: Cli): Promise<void> {
   requireAnswer(options, false);
@@ -51,8 +56,33 @@ export async function enable(id: string, options: EnableOptions, cli: Cli): Prom
     const reports = await untilPlaced(client, groups, Deadline.in(options.wait));
     const primary = reports.find(({ group }) => group.id === id)?.group.ticket.site ?? null;
     if (options.json) cli.json({ ...result, primary });
-    else for (const report of reports) cli.out(renderEnabled(report, mode));
+    else
+      for (const report of reports) {
+        const config = due.find((one) => one.id === report.group.id);
+        const notes =
+          config !== undefined && mayMoveAddress(config) ? await addressNotes(client, config) : [];
+        cli.out([...notes, renderEnabled(report, mode)].join("\n"));
+      }
   });
+}
+
+/** Only the agents' files have the addresses, so this is judged by what else would move the clients. */
+function mayMoveAddress({ mode, fence, route }: GroupConfig): boolean {
+  return mode === "observe" && fence.kind === "agent" && route.length === 0;
+}
+
+/** What is left to do about an address that a host had already. Its agent reports that a moment after the takeover. */
+async function addressNotes(client: AdminClient, { id }: GroupConfig): Promise<readonly string[]> {
+  const deadline = Deadline.in(ADDRESS_REPORT_MS);
+  do {
+    const { warnings = [], cautions = [] } = (await reportOn(client, id))?.readiness ?? {};
+    const found = [...warnings, ...cautions].filter(({ code }) => ADDRESS_CODES.includes(code));
+    if (found.length > 0) return printable(found.map(({ message }) => `To do: ${message}`));
+    await sleep(POLL_MS);
+  } while (deadline.leftMs > 0);
+  return [
+    "If a host adds the virtual address by itself, as at boot, remove that: only the agents may add it now.",
+  ];
 }
 
 /** Shows the change and, unless this is a dry run, applies it. Throws `CliError` if it is refused or called off. */

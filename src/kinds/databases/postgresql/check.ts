@@ -134,11 +134,7 @@ async function checkFiles(server: Server, add: Add): Promise<void> {
     throw new Error(`the database has version ${version}: upgrade it to PostgreSQL 15 or later`);
   for (const program of ["psql", "pg_ctl", "pg_isready"]) await server.program(program);
   for (const program of ["pg_controldata", "pg_waldump", "pg_rewind", "pg_basebackup"])
-    await server
-      .program(program)
-      .catch(({ message }: Error) =>
-        add(program === "pg_waldump" ? `${message}. RHEL has it in the package postgresql-contrib` : message),
-      );
+    await server.program(program).catch((error: Error) => add(error.message));
   const passFile = await passFileOf(server);
   const found = await stat(passFile).catch(() => null);
   if (found !== null && (found.uid !== uid || (found.mode & 0o077) !== 0))
