@@ -267,6 +267,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     log,
   });
   host.onGateLost = () => preflight.onFirewallChanged();
+  host.onAddressTaken = () => preflight.onAddressTaken();
   let saving = Promise.resolve();
   const onFailed = (thrown: unknown): void =>
     log.warn(

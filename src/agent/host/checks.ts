@@ -15,7 +15,6 @@ import { startFault } from "../../io/exec/start-fault.js";
 import { exists } from "../../io/files.js";
 import { tryReplaceFile, unwritableText } from "../../io/try-replace.js";
 import { prefixOn } from "./address-commands.js";
-import { Addresses } from "./addresses.js";
 import { askBird } from "./bird.js";
 import { reachHelper } from "./exabgp.js";
 import type { HostCode } from "./host-error.js";
@@ -232,17 +231,6 @@ export async function birdSessionFault(socket: string): Promise<HostFault | null
     "hands_route_failed",
     "BIRD has no session with a router, so nobody would learn the route. `birdc show protocols` says why",
   );
-}
-
-/** An address that is configured permanently outlives every lease, and so does a route that depends on it. */
-export async function foreignFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
-  return [...(await new Addresses(addresses).foreign())].map((one) => [
-    one,
-    warning(
-      "hands_address_foreign",
-      `somebody else put it on ${one.interface}, so it stays when the lease ends, and so does a route that BIRD announces for it. Once the group has a primary, hand it over (docs/start/first-cluster.md)`,
-    ),
-  ]);
 }
 
 interface Shown {

@@ -15,6 +15,7 @@ import {
 import type { AgentGroupReply } from "../../core/model/agents/agent.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
 import { placesOf } from "../../io/exec/search-path.js";
+import { AddressFaults } from "./address-faults.js";
 import {
   type AddressFault,
   birdProtocol,
@@ -22,7 +23,6 @@ import {
   carrierFault,
   deniedToolFault,
   directoryFault,
-  foreignFaults,
   hookFault,
   interfaceFault,
   ipv6Fault,
@@ -198,18 +198,25 @@ export function toolChecks(groups: readonly GroupResources[]): Check[] {
 /** Each check covers a batch of addresses. */
 export function addressChecks(groups: readonly GroupResources[], holders: Holders): Check[] {
   const all = groups.flatMap((group) => ownAddresses(group).map((one) => [one, group] as const));
+  const virtual = groups.flatMap(({ addresses }) => addresses);
   return Array.from({ length: Math.ceil(all.length / BATCH) }, (_, at) =>
-    addressCheck(new Map(all.slice(at * BATCH, (at + 1) * BATCH)), holders),
+    addressCheck(new Map(all.slice(at * BATCH, (at + 1) * BATCH)), virtual, holders),
   );
 }
 
-function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holders: Holders): Check {
+function addressCheck(
+  batch: ReadonlyMap<VirtualAddress, GroupResources>,
+  virtual: readonly VirtualAddress[],
+  holders: Holders,
+): Check {
   const addresses = [...batch.keys()];
+  const faults = new AddressFaults(batch, virtual);
   const isElsewhere = (one: VirtualAddress): boolean | null =>
     holders.isElsewhere(batch.get(one)?.group ?? "");
   let unexpected: AddressFault[] = [];
   const run = async (): Promise<GroupFault[]> => {
-    const local = [...(await foreignFaults(addresses)), ...(await prefixFaults(addresses))];
+    const { foreign, configured } = await faults.find((group) => holders.entryOf(group));
+    const local = [...foreign, ...(await prefixFaults(addresses))];
     const { hardware } = holders;
     if (hardware !== null) {
       const asked = addresses.filter(
@@ -230,7 +237,7 @@ function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holder
       );
     }
     unexpected = unexpected.filter(([one]) => isElsewhere(one) !== false);
-    return [...local, ...unexpected].flatMap(([one, fault]) => {
+    return [...local, ...unexpected, ...configured].flatMap(([one, fault]) => {
       const group = batch.get(one);
       return group === undefined
         ? []

@@ -157,6 +157,12 @@ export class HostPreflight {
     if (this.#holders.take(reply)) this.#addresses.dueAt = 0;
   }
 
+  /** `pointsman enable` is waiting to print the line that the network configuration must lose. */
+  onAddressTaken(): void {
+    this.#addresses.dueAt = 0;
+    if (this.#timer !== null) this.#tick();
+  }
+
   /** What a database lacks depends on its role. */
   onDatabaseChanged(): void {
     this.#databases.dueAt = Math.min(this.#databases.dueAt, performance.now() + SWITCH_MS);

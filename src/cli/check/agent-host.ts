@@ -4,6 +4,7 @@ import { access, readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { basename, dirname } from "node:path";
 import { epochPath } from "../../agent/epoch-file.js";
+import { foreignFaults } from "../../agent/host/address-faults.js";
 import {
   type AddressFault,
   birdProtocol,
@@ -11,7 +12,6 @@ import {
   carrierFault,
   deniedToolFault,
   directoryFault,
-  foreignFaults,
   hookFault,
   interfaceFault,
   ipv6Fault,
