@@ -15,7 +15,7 @@ import type { LiveStatus } from "../../model/agents/failsafe-status.js";
 import { agentsAt, agentTarget, leaseTerms } from "../../model/agents/lease.js";
 import { describeLeave, whyDatabaseHoldsUp } from "../../model/agents/leave.js";
 import { type GroupConfig, majority, targetKey } from "../../model/config.js";
-import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/database/data.js";
+import { CONFIG_BROKEN, DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/database/data.js";
 import { awaitedCopies } from "../../model/database/unbuilt-standby.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
 import {
@@ -344,7 +344,8 @@ function evaluatePreflights(
       const { code, message, isMisdirected } = fault;
       const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
       const isObstacle = stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping));
-      const into = isObstacle || isFinding(fault) ? obstacles : warnings;
+      // A broken file is not listed first, as findings are: it must not hide a later loss of the standby.
+      const into = isObstacle || isFinding(fault) || code === CONFIG_BROKEN ? obstacles : warnings;
       const known = into.get(message) ?? { code, message, witnesses: [] };
       into.set(message, {
         ...known,

@@ -177,9 +177,6 @@ async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean
   const texts = async (select: string): Promise<string[]> =>
     (await sql.rows<{ text: string }>(select)).map(({ text }) => text);
   const place = "sourcefile || ' line ' || sourceline AS text FROM pg_file_settings";
-  // Only these errors make a reload apply nothing.
-  for (const line of await texts(`${place} WHERE error ~ '^(syntax|unrecognized)'`))
-    add(`${line} has an error, so PostgreSQL cannot reload or start: correct it`, true);
   for (const line of await texts(
     `${place} WHERE name = 'synchronous_standby_names' AND setting !~ '^$|pointsman_' AND ${!server.isUnderPatroni}`,
   ))
@@ -224,6 +221,8 @@ async function checkLogin(
       const theirs: Settings = JSON.parse(await session.run(SETTINGS, signal));
       await checkDirections(server, site, session, add);
       if (ours === null) return checkRole(user, session, add);
+      // A primary is the first to lower a limit, and its rejoin would raise it again.
+      if (ours["in_hot_standby"] !== "on" && !server.isUnderPatroni) return;
       for (const name of LIMITS.filter((one) => Number(ours[one]) < Number(theirs[one])))
         add(
           `${name} is ${ours[name]}, too low for a standby of site ${site}: ${server.howToSet(name, theirs[name])}, and restart`,

@@ -102,6 +102,15 @@ test("what may be intended in a database is a caution, and displaces no fault", 
   assert.deepEqual(worstFaults([caution, caution, caution, caution, warning])[0], warning);
 });
 
+test("a broken file at the primary's database makes the group not ready, and hides no other obstacle", () => {
+  const broken: Fault = { ...NO_INTERFACE, site: A, stops: "nobody", code: "database_config" };
+  const log = report(settled(), W, [broken]);
+  assert.equal(brief(log), "not_ready b database_config");
+  log.must({ kind: "hold", group: "shop", by: "ann", reason: "test" });
+  assert.equal(said(log).obstacles.at(-1)?.code, "database_config");
+  assert.equal(said(log).obstacles[0]?.code, "hold");
+});
+
 test("a monitor that would be lost with the primary's site is not counted on", () => {
   const withMonitor = (watched: string, host: string): Readiness => {
     const tls = { verify: true, caFile: null, serverName: null };
