@@ -207,7 +207,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
     rows: [
       [
         "reload_failed",
-        "`agent reload` could not update the units, or start a new process; unless the log says that it handed over, the old one still runs",
+        "`agent reload` could not start a new process; unless the log says that it handed over, the old one still runs",
         "correct what the log names, and reload again",
       ],
       [

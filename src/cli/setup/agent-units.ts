@@ -22,7 +22,7 @@ export async function setUpUnits(config: AgentConfig, tell: (change: string) => 
 
 /**
  * The first part of a reload, which may run in the agent's sandbox. Resolves with false if systemd is going to repeat
- * the reload, because a successor that started now would inherit an outdated sandbox. Throws `CliError`.
+ * the reload, because a successor that started now would inherit an outdated sandbox.
  */
 export async function setUpUnitsForReload(
   file: string,
@@ -46,7 +46,8 @@ export async function setUpUnitsForReload(
     tell("the agent's unit has changed, so systemd repeats the reload");
     return false;
   } catch (thrown) {
-    const message = `the units could not be updated, so the agent keeps running as it was: ${messageOf(thrown)}`;
-    throw new CliError(EXIT.unavailable, "reload_failed", message);
+    // A package's upgrade reloads the agent, and must not be held up by a unit.
+    tell(`warning: the units could not be updated: ${messageOf(thrown)}`);
+    return true;
   }
 }

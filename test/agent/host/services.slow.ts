@@ -157,7 +157,7 @@ onHost("`agent units` refuses units that cannot follow the lease", async (host) 
   assert.equal(await host.run("find /etc/systemd -name '*pointsman*'"), "");
 });
 
-onHost("a reload updates the units, stops none, and changes nothing if it fails", async (host) => {
+onHost("a reload updates the units, stops none, and only warns if it cannot", async (host) => {
   const reload = (): Promise<string> => host.run("systemctl reload pointsman-agent");
   const tied = (): Promise<string> => host.run("systemctl show --value -p BindsTo worker second");
   const invocations = (): Promise<string> =>
@@ -173,25 +173,32 @@ onHost("a reload updates the units, stops none, and changes nothing if it fails"
   assert.notEqual(pid, first);
   assert.equal(both.match(/pointsman-lease/g)?.length, 2);
 
-  const fails = async (why: RegExp): Promise<void> => {
-    await assert.rejects(reload());
-    assert.match(readFileSync(host.log, "utf8"), why);
-    assert.deepEqual([await host.agentPid(), await tied()], [pid, both]);
-  };
+  const logs = (why: RegExp): Promise<boolean> =>
+    until(`the log has ${why}`, () => why.test(readFileSync(host.log, "utf8")));
   host.list([WORKER], 20_000, { colour: "red" });
-  await fails(/colour/);
+  await assert.rejects(reload());
+  await logs(/colour/);
+  assert.deepEqual([await host.agentPid(), await tied()], [pid, both]);
+
   host.list([WORKER, "typo.service"]);
-  await fails(/units could not be updated.*typo.service is not-found/);
+  await reload();
+  await logs(/units could not be updated.*typo.service is not-found/);
+  assert.equal(await tied(), both);
+  assert.equal(await invocations(), before);
+
   // As at a primary. The agent is frozen, or it would open the deadline again.
   host.list([WORKER], 20_000, { groups: { other: { services: [WORKER] } } });
-  await host.run(`kill -STOP ${pid}; echo 99999999999 > /run/pointsman-lease/my-shop.web`);
-  await fails(/no longer has group web/);
-  await host.run(`echo ${10 ** 15} > /run/pointsman-lease/my-shop.web; kill -CONT ${pid}`);
+  const frozen = await host.agentPid();
+  await host.run(`kill -STOP ${frozen}; echo 99999999999 > /run/pointsman-lease/my-shop.web`);
+  const reloaded = reload();
+  await logs(/no longer has group web/);
+  await host.run(`echo ${10 ** 15} > /run/pointsman-lease/my-shop.web; kill -CONT ${frozen}`);
+  await reloaded;
+  assert.equal(await tied(), both);
 
   host.list([]);
   await reload();
   assert.equal(await tied(), "");
-  assert.equal(await invocations(), before);
 });
 
 onHost("one reload gives a new database its sandbox, and Redis's unit its drop-in", async (host) => {
