@@ -407,7 +407,10 @@ test("what a standby's host lacks is said before a failover needs it", {
   const groups = Object.entries(names).map(([group, sites]) => {
     const each = Object.fromEntries(Object.keys(sites).map((site) => [site, target]));
     const { client } = planned.find((row) => row.group === group) ?? {};
-    return [group, { sites: each, fence: "agent", holdDown: "0s", stability: "500ms", ...(client && { client }) }];
+    return [
+      group,
+      { sites: each, fence: "agent", holdDown: "0s", stability: "500ms", ...(client && { client }) },
+    ];
   });
   const options = {
     machines: { "w-a": shared, "w-b": shared, "w-c": shared },

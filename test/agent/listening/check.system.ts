@@ -43,14 +43,20 @@ test("a standby's server that would not listen at the moving address is found", 
   t.after(() => segment.destroy());
   const sh = (host: number, line: string): string => segment.run(host, "sh", ["-ec", line]);
   sh(1, `ip addr add ${MOVING}/32 dev eth0; ip addr add ${MOVING_6}/128 dev eth0 nodad`);
-  const serve = "for (const port of [22, 80]) require('net').createServer((one) => one.destroy()).listen(port)";
+  const serve =
+    "for (const port of [22, 80]) require('net').createServer((one) => one.destroy()).listen(port)";
   segment.spawn(1, process.execPath, ["-e", serve], { stdio: "ignore" });
   await until("the primary listens", () => sh(1, "ss -lnt").includes(":80 "));
   const said = (servers: Case["servers"], change: Change = {}, path = process.env["PATH"]): string => {
     const { checks = [tcp(80, MOVING)], hasPromote = false, between, ...resources } = change;
     const group = groupResources({ ...moving(MOVING), ...resources });
     const checked = { group: group.group, ports: checks, hasPromote };
-    const words = [`PATH=${path}`, process.execPath, WORKER, JSON.stringify({ group, checked, servers, between })];
+    const words = [
+      `PATH=${path}`,
+      process.execPath,
+      WORKER,
+      JSON.stringify({ group, checked, servers, between }),
+    ];
     const faults: HostFault[] = JSON.parse(segment.run(2, "env", words));
     for (const { blocks, message } of faults) assert.ok(!blocks && message.length < 360, message);
     return faults.map(({ code, message }) => `${code}: ${message}`).join("\n");
@@ -71,19 +77,34 @@ test("a standby's server that would not listen at the moving address is found", 
     ];
     assert.equal(said([{ host: "::", port: 80 }], both), "");
     assert.equal(said([ipv4, ipv6], both), "");
-    assert.match(said([ipv6], both), /^not_listening: .* at ::, .* at 10.77.0.100: let it listen on IPv4 too/);
+    assert.match(
+      said([ipv6], both),
+      /^not_listening: .* at ::, .* at 10.77.0.100: let it listen on IPv4 too/,
+    );
     assert.match(said([ipv4], both), /^not_listening: .* at fd77::100: let it listen on IPv6 too/);
   });
 
   await t.test("a proxy that has bound the absent address serves, although the server is on loopback", () => {
     sh(2, "echo 1 > /proc/sys/net/ipv4/ip_nonlocal_bind");
     for (const host of [MOVING, `::ffff:${MOVING}`])
-      assert.equal(said([{ host: "127.0.0.1", port: 80 }, { host, port: 80 }]), "");
+      assert.equal(
+        said([
+          { host: "127.0.0.1", port: 80 },
+          { host, port: 80 },
+        ]),
+        "",
+      );
     sh(2, "echo 0 > /proc/sys/net/ipv4/ip_nonlocal_bind");
   });
 
   await t.test("a server that does not run, and a port that is not the group's, are no finding", () => {
-    assert.equal(said([{ host: OWN, port: 81 }, { host: OWN, port: 80, isUdp: true }]), "");
+    assert.equal(
+      said([
+        { host: OWN, port: 81 },
+        { host: OWN, port: 80, isUdp: true },
+      ]),
+      "",
+    );
   });
 
   await t.test("a port that is checked only at the host's own address is compared with the primary", () => {
@@ -157,20 +178,27 @@ test("a standby's server that would not listen at the moving address is found", 
     assert.match(said(AT_OWN, {}, scratchDirectory(t, "empty")), /^listen_caution: cannot tell .*iproute2$/);
   });
 
-  await t.test("nginx is found, until it listens on all addresses", { skip: skipWithout("nginx") }, async () => {
-    const folder = scratchDirectory(t, "nginx");
-    const withListen = async (listen: string): Promise<string> => {
-      const http = `http { access_log off; server { listen ${listen}; } }`;
-      writeFileSync(join(folder, "conf"), `daemon off; master_process off; pid ${folder}/pid; events {} ${http}`);
-      const words = ["-e", "stderr", "-c", join(folder, "conf")];
-      const nginx = segment.spawn(2, "nginx", words, { stdio: "ignore" });
-      await until("nginx listens", () => sh(2, "ss -lnt").includes(":80 "));
-      const faults = said([]);
-      nginx.kill();
-      await until("nginx has ended", () => !sh(2, "ss -lnt").includes(":80 "));
-      return faults;
-    };
-    assert.match(await withListen(`${OWN}:80`), /^not_listening: nginx .*give `listen` only the port/);
-    assert.equal(await withListen("80"), "");
-  });
+  await t.test(
+    "nginx is found, until it listens on all addresses",
+    { skip: skipWithout("nginx") },
+    async () => {
+      const folder = scratchDirectory(t, "nginx");
+      const withListen = async (listen: string): Promise<string> => {
+        const http = `http { access_log off; server { listen ${listen}; } }`;
+        writeFileSync(
+          join(folder, "conf"),
+          `daemon off; master_process off; pid ${folder}/pid; events {} ${http}`,
+        );
+        const words = ["-e", "stderr", "-c", join(folder, "conf")];
+        const nginx = segment.spawn(2, "nginx", words, { stdio: "ignore" });
+        await until("nginx listens", () => sh(2, "ss -lnt").includes(":80 "));
+        const faults = said([]);
+        nginx.kill();
+        await until("nginx has ended", () => !sh(2, "ss -lnt").includes(":80 "));
+        return faults;
+      };
+      assert.match(await withListen(`${OWN}:80`), /^not_listening: nginx .*give `listen` only the port/);
+      assert.equal(await withListen("80"), "");
+    },
+  );
 });

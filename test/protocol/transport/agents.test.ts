@@ -346,11 +346,19 @@ test("a check of the host is given its groups' `stop`", async (t) => {
 
 test("an agent is told the checked ports of its groups, and again only when the configuration changes", async (t) => {
   const fence = { kind: "agent", drainMs: null, promoteMs: null } as const;
-  const sites = group().sites.map((at) => ({ ...at, agents: [`${at.site}-1`], targets: at.targets.slice(1) }));
+  const sites = group().sites.map((at) => ({
+    ...at,
+    agents: [`${at.site}-1`],
+    targets: at.targets.slice(1),
+  }));
   const shop = group({ fence, sites });
   let current = config([shop, group({ id: "other" })]);
   const reports: AgentReport[] = [];
-  const agents = { siteOf: () => "a", config: () => current, onReport: (one: AgentReport) => reports.push(one) };
+  const agents = {
+    siteOf: () => "a",
+    config: () => current,
+    onReport: (one: AgentReport) => reports.push(one),
+  };
   const { address } = await witness(t, 1, { agents });
   const told: unknown[] = [];
   const { transport } = agent(t, { w1: address }, { onPorts: (ports) => told.push(ports) });

@@ -6,7 +6,13 @@ import { evaluateGroup } from "../../../../src/core/health/health.js";
 import { allWatched } from "../../../../src/core/model/agents/lease.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import type { Command } from "../../../../src/core/model/log/command.js";
-import { type Fault, LOGIN_MISSING, NOT_LISTENING, type Readiness, worstFaults } from "../../../../src/core/model/status/readiness.js";
+import {
+  type Fault,
+  LOGIN_MISSING,
+  NOT_LISTENING,
+  type Readiness,
+  worstFaults,
+} from "../../../../src/core/model/status/readiness.js";
 import { decide, type PolicyInput, validateSwitchover } from "../../../../src/core/policy/policy.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";
 import { readinessOf } from "../../../../src/core/witness/status/readiness.js";
