@@ -14,10 +14,10 @@ test("a site that could not hold the address is passed over, and is an obstacle 
 
 test("a site that would refuse clients is an obstacle if it is next or primary, and takes over all the same", () => {
   const refuses = (agent: string): Fault[] => [{ atMs: 0, kind: "host_refuses", agent }];
-  // In turn: a standby that is not next, the one that is, and the primary.
-  const told = played({ sites: 3, agents: 1 }, ["c-1", "a-1", "a-1"].map(refuses), "service");
+  // In turn: the primary, a standby that is not next, and the one that is.
+  const told = played({ sites: 3, agents: 1 }, ["a-1", "c-1", "b-1"].map(refuses), "service");
   assert.deepEqual(
     told.filter((one) => one === "not_listening" || one.startsWith("to ")),
-    ["to b", "not_listening", "to a", "not_listening", "to b"],
+    ["not_listening", "to b", "to a", "not_listening", "to b"],
   );
 });
