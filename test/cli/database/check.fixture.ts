@@ -1,4 +1,4 @@
-/** A program for site b's host: `node check.fixture.js BLOCK` prints its agent's faults, given that `postgresql` block. */
+/** A program for site b: `node check.fixture.js BLOCK` prints the faults of the server in that `postgresql` block. */
 import { siteId } from "../../../src/core/base/ids.js";
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import { openDatabase } from "../../../src/kinds/databases/drivers.js";

@@ -13,8 +13,9 @@ import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 
-const PROGRAM = join(INSTALLED, relative(THIS, fileURLToPath(new URL("./take.fixture.js", import.meta.url))));
-const CHECK = join(PROGRAM, "../check.fixture.js");
+const installed = (file: URL): string => join(INSTALLED, relative(THIS, fileURLToPath(file)));
+const PROGRAM = installed(new URL("./take.fixture.js", import.meta.url));
+const CHECK = installed(new URL("./check.fixture.js", import.meta.url));
 const SECRET = "/etc/pointsman/shop.secret";
 
 class Site extends Systemd {
