@@ -38,6 +38,7 @@ async function admits({ host, port }: Site, user: string, hasTls = false): Promi
     port,
     user,
     password: "sesame",
+    allowPublicKeyRetrieval: true,
     ...(hasTls && { ssl: { rejectUnauthorized: false } }),
   };
   try {
@@ -45,7 +46,7 @@ async function admits({ host, port }: Site, user: string, hasTls = false): Promi
     await connection.query("SELECT * FROM shop.numbers").finally(() => connection.destroy());
     return true;
   } catch (error) {
-    assert.notEqual((error as NodeJS.ErrnoException).code, "ECONNREFUSED");
+    assert.match(`${(error as NodeJS.ErrnoException).code}`, /^(ER_|HANDSHAKE_NO_SSL_SUPPORT)/, `${error}`);
     return false;
   }
 }
