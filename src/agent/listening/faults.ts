@@ -56,7 +56,7 @@ export function faultsOf(findings: readonly Finding[], sockets: readonly BoundSo
 
 /** Why the finding is only a caution; null: it is a fault. */
 function doubtAbout({ resources, protocol, port, changer, isUsed, isRedirected }: Finding): string | null {
-  if (resources.intended?.includes(`port ${port}`)) return "as intended";
+  if (resources.intended?.includes(nameOf(port))) return "as intended";
   if (changer !== null) return `unless ${changer} changes that`;
   if (isRedirected) return "unless NAT or IPVS redirects them";
   // Such servers, like BIND and ntpd, often bind each address separately, and watch for new ones.
@@ -73,8 +73,13 @@ function remedyFor(program: string, address: string, own: readonly BoundSocket[]
   return `${wildcard}, or add that address and set net.ipv${version}.ip_nonlocal_bind=1`;
 }
 
+/** As `intended` lists it. */
+function nameOf(port: number): string {
+  return `port ${port}`;
+}
+
 function quoted({ port }: Port): string {
-  return `\`port ${port}\``;
+  return `\`${nameOf(port)}\``;
 }
 
 /** Loopback addresses, which say the least, come last. */
