@@ -172,7 +172,8 @@ scene("PostgreSQL", "a standby in SUSE's layout is found again once it is empty"
     "postgresql.service": `[Service]\nType=forking\nUser=postgres\nExecStart=${script} start\nExecStop=${script} stop`,
   });
   await b.run(`systemctl stop postgresql@15-main; rm -r /etc/postgresql/*; mkdir /usr/lib/postgresql15
-    cp -r /usr/lib/postgresql/15/bin /usr/lib/postgresql15; ln -s /usr/lib/postgresql15/bin/postgres /usr/bin
+    cp -r /usr/lib/postgresql/15/bin /usr/lib/postgresql15; ln -s ../postgresql/15/lib /usr/lib/postgresql15
+    ln -s /usr/lib/postgresql15/bin/postgres /usr/bin
     systemctl start postgresql; systemctl stop postgresql`);
   await a.take(port, "yes");
   await assert.rejects(b.take(port, a.read(SECRET).trim(), "no"), /Found PostgreSQL in .*is unchanged/s);
