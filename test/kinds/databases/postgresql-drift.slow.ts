@@ -213,7 +213,9 @@ test("a member of Patroni's standby cluster names only what really differs", { s
   await b.sql("ALTER SYSTEM SET TimeZone = 'Asia/Tokyo'", RELOAD);
   assert.match(await cautionsOf(b), /TimeZone is Asia\/Tokyo here/);
   assert.equal(await missingAt(b), "");
-  appendFileSync(await a.sql("SHOW hba_file"), "local crm app md5\n");
-  await until("the login is missing", () => a.database.read().then(() => missingAt(b)), { everyMs: 2000 });
-  assert.match(await missingAt(b), /`local crm app md5`.*Patroni's pg_hba/);
+  appendFileSync(await a.sql("SHOW hba_file"), "host crm app all md5\n");
+  await until("the login is missing", () => a.database.read().then(() => missingAt(b).then(Boolean)), {
+    everyMs: 2000,
+  });
+  assert.match(await missingAt(b), /`host crm app all md5`.*Patroni's pg_hba/);
 });
