@@ -42,15 +42,12 @@ const OF_CLIENTS = `BINARY host <> BINARY LOWER(@@hostname)
   AND NOT (host IN ('localhost', '127.0.0.1', '::1') AND user IN ('root', 'mysql', 'debian-sys-maint'))`;
 /** The privileges for data. The others change from one version to the next. */
 const RIGHTS = [
-  ["user", "'*.*'"],
-  ["schema", "CONCAT(table_schema, '.*')"],
-  ["table", "CONCAT(table_schema, '.', table_name)"],
+  "'*' db, '*' name FROM information_schema.user_privileges",
+  "table_schema db, '*' name FROM information_schema.schema_privileges",
+  "table_schema db, table_name name FROM information_schema.table_privileges",
 ].map(
-  ([
-    level,
-    scope,
-  ]) => `SELECT REPLACE(grantee, '''', '') account, CONCAT(privilege_type, ' on ', ${scope}) privilege
-    FROM information_schema.${level}_privileges WHERE privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'EXECUTE')`,
+  (rest) => `SELECT REPLACE(grantee, '''', '') account, privilege_type privilege, ${rest}
+    WHERE privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'EXECUTE')`,
 );
 const ACTIVE_PLUGINS = "SELECT plugin_name FROM information_schema.plugins WHERE plugin_status = 'ACTIVE'";
 /** The plugins that need no option: those that are built in, and those that a copy lists. */
@@ -64,7 +61,8 @@ interface Account {
   readonly needsTls: boolean;
   /** It is locked, or its password has expired. */
   readonly isBarred: boolean;
-  readonly privileges: Set<string>;
+  /** Its roles and privileges, each with all that would do in its place. */
+  readonly privileges: Map<string, readonly string[]>;
 }
 
 /** What decides whom a server admits. */
@@ -90,11 +88,13 @@ async function readAdmission(server: Server, session: Session, signal: AbortSign
       digest,
       needsTls: !!tls,
       isBarred,
-      privileges: new Set(),
+      privileges: new Map(),
     });
   }
-  for (const { account = "", privilege = "" } of granted.flat())
-    accounts.get(account)?.privileges.add(privilege);
+  for (const { account = "", privilege = "", db, name } of granted.flat()) {
+    const on = (scope: string): string => (db === undefined ? privilege : `${privilege} on ${scope}`);
+    accounts.get(account)?.privileges.set(on(`${db}.${name}`), [`${db}.${name}`, `${db}.*`, "*.*"].map(on));
+  }
   return {
     accounts,
     plugins: await session.column(ACTIVE_PLUGINS, signal),
@@ -140,11 +140,9 @@ function whyRefused(here: Account, there: Account): string | null {
   if (here.needsTls && !there.needsTls) return "it requires TLS here";
   if (here.plugin === there.plugin && UNSALTED.includes(here.plugin) && hasOtherHash(here, there))
     return "it has another password here";
-  // A privilege for all databases, or for the table's, will do as well.
-  const widen = (one: string): string[] => [one, one.replace(/\..*/, ".*"), one.replace(/ on .*/, " on *.*")];
-  const lacking = [...there.privileges].filter(
-    (one) => !widen(one).some((wider) => here.privileges.has(wider)),
-  );
+  const lacking = [...there.privileges]
+    .filter(([, sufficient]) => !sufficient.some((one) => here.privileges.has(one)))
+    .map(([privilege]) => privilege);
   return lacking.length === 0 ? null : `it lacks ${lacking.sort()[0]} here`;
 }
 
