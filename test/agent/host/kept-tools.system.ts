@@ -67,14 +67,14 @@ test("an address goes to the interface that has the name now, not to a renamed o
   assert.match(sh(1, `ip -brief addr show to ${V4}`), /^v0@/m);
 });
 
-test("a host's only address is left alone on an interface that was created again", { skip }, async (t) => {
+test("an address from DHCP is left alone on an interface that was created again", { skip }, async (t) => {
   const { sh, start } = scene(t);
   sh(1, NEW_LINK);
   const agent = await start(1, "v0");
-  sh(1, `ip link del v0; ${NEW_LINK}; ip addr add ${V4}/32 dev v0`);
+  sh(1, `ip link del v0; ${NEW_LINK}; ip addr add ${V4}/32 dev v0 valid_lft 9000 preferred_lft 9000`);
   await agent.serve();
   await agent.call("idle");
-  assert.match(sh(1, `ip addr show to ${V4}`), /valid_lft forever/);
+  assert.match(sh(1, `ip addr show to ${V4}`), /^.*\n.*\/32 .*\n +valid_lft \d{4}sec.*\n$/);
 });
 
 test("an operator's address is recognised under an interface's alternative name", { skip }, async (t) => {
