@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
-import { MAIL_SERVER, MACHINES, NAME } from "./harness/lab/addresses.js";
+import { MACHINES, MAIL_SERVER, NAME } from "./harness/lab/addresses.js";
 import { Lab, skipLab } from "./harness/lab/lab.js";
 import { DB_ADDRESS, DB_NAME, installDatabases, NETWORK_FILE, sql } from "./harness/lab/live-services.js";
 import type { Terminal } from "./harness/lab/terminal.js";

@@ -209,7 +209,9 @@ test("an address that Keepalived's file lists stays", { skip }, (t) => {
     console.log((await examineForeign(${JSON.stringify([V4])}, []))[0].obstacle);
     process.exit();`,
   );
-  const said = sh(`unshare --mount sh -ec "mount --bind ${folder} /etc; ${process.execPath} /etc/examine.mjs"`);
+  const said = sh(
+    `unshare --mount sh -ec "mount --bind ${folder} /etc; ${process.execPath} /etc/examine.mjs"`,
+  );
   assert.match(said, /^\/etc\/keepalived\/conf.d\/web.conf gives it to Keepalived/);
 });
 
