@@ -121,7 +121,9 @@ async function disable(
     file,
     ...edits.flatMap((one) => ["-e", one]),
   ];
-  await run("disabling it", await outsideSandbox(command), { signal }).finally(() =>
-    files.write(ADDED, null),
-  );
+  try {
+    await run("disabling it", await outsideSandbox(command), { signal });
+  } finally {
+    await files.write(ADDED, null);
+  }
 }

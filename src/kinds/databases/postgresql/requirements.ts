@@ -31,7 +31,13 @@ interface UnmetGrant {
   readonly sql: string;
 }
 
-export function unmetSettings(server: Server, settings: Settings, isSynchronous: boolean): UnmetSetting[] {
+/** `needsWildcard`: naming a virtual address would not do, because the server may start without it. */
+export function unmetSettings(
+  server: Server,
+  settings: Settings,
+  isSynchronous: boolean,
+  needsWildcard = false,
+): UnmetSetting[] {
   const unmet: UnmetSetting[] = [];
   const need = (
     name: string,
@@ -51,7 +57,8 @@ export function unmetSettings(server: Server, settings: Settings, isSynchronous:
     // The server cannot bind a virtual address that arrives after its start.
     return (
       hosts.some((host) => ["*", "0.0.0.0", "::"].includes(host)) ||
-      (server.place.addresses.every((one) => hosts.includes(one.split("/")[0] ?? "")) &&
+      (!needsWildcard &&
+        server.place.addresses.every((one) => hosts.includes(one.split("/")[0] ?? "")) &&
         (isLocal(own) || !hosts.every(isLocal)))
     );
   };

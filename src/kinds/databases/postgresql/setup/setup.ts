@@ -224,8 +224,9 @@ async function reconfigure(
   const { instance, isSynchronous } = task;
   const config = running?.["config_file"] ?? `${instance.config}`;
   const options = optionsFor(config);
+  const needsWildcard = (await Promise.all(server.place.addresses.map(mayBindAbsent))).includes(false);
   const unmetIn = (settings: Settings): { name: string; wanted: unknown; takes: string }[] => [
-    ...unmetSettings(server, settings, isSynchronous),
+    ...unmetSettings(server, settings, isSynchronous, needsWildcard),
     ...LIMITS.filter((name) => Number(settings[name]) < Number(theirs[name])).map((name) => ({
       name,
       wanted: theirs[name],
@@ -292,4 +293,10 @@ async function describeData(server: Server): Promise<string> {
     "find base pg_tblspc -maxdepth 2 -regex '.*/[0-9]+' -printf '%f\\n' | awk '$1 >= 16384' | wc -l";
   const isUsed = Number(await server.shell("listing its files", script)) > 0;
   return isUsed ? "another database, WITH DATA" : "a database without tables, as the package makes it";
+}
+
+/** Whether this host lets a server bind that address while it is at another site. */
+async function mayBindAbsent(address: string): Promise<boolean> {
+  const file = `/proc/sys/net/ipv${address.includes(":") ? 6 : 4}/ip_nonlocal_bind`;
+  return (await readFile(file, "utf8").catch(() => "")).trim() === "1";
 }
