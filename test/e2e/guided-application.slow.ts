@@ -12,7 +12,7 @@ import { DB_ADDRESS, DB_NAME, installDatabases, NETWORK_FILE, sql } from "./harn
 import type { Terminal } from "./harness/lab/terminal.js";
 import { invitationOf, play, transcriptsOf } from "./harness/lab/transcript.js";
 
-const [INIT = [], WITNESSES = []] = transcriptsOf("start/first-cluster");
+const [INIT = [], WITNESSES = [], , AGENTS = []] = transcriptsOf("start/first-cluster");
 const [, , ADD_DB = [], ENABLE_DB = []] = transcriptsOf("start/add-service");
 const OPTIONS = { skip: skipLab(), timeout: 900_000 };
 const SLOWLY = { everyMs: 500, timeoutMs: 120_000 };
@@ -148,7 +148,7 @@ test("a database behind a DNS name is added as the manual shows", OPTIONS, (t) =
     await installDatabases(lab, null);
     lab.point(MACHINES["db-a"][0], DB_NAME);
     const application = await startApplication(lab, DB_NAME);
-    await play(lab, [...INIT, ...WITNESSES]);
+    await play(lab, [...INIT, ...WITNESSES, ...AGENTS]);
     assert.deepEqual(await play(lab, ADD_DB, () => secretOf(lab)), []);
     const enable = await follow(lab, "a", stepsIn(ADD_DB[0]?.shown.join("\n") ?? ""), /enable db/);
     assert.equal(enable, ENABLE_DB[0]?.line);

@@ -31,7 +31,7 @@ import {
 } from "../render/drill.js";
 import type { ChangeOptions } from "../request/options.js";
 import { outageSince } from "./client-outage.js";
-import { askDespite, refusalsAt, reportOn } from "./refused-clients.js";
+import { askDespite, refusalsAt, statusOn } from "./refused-clients.js";
 
 export interface DrillOptions extends ChangeOptions {
   readonly to?: string;
@@ -43,6 +43,8 @@ export interface DrillOptions extends ChangeOptions {
 }
 
 const POLL_MS = 500;
+/** For how long after `enable` a database's standby is waited for, whatever its readiness. Unit: ms. */
+const NEW_GROUP_MS = 60_000;
 /** How long the last clients get at the other site, after their caches have expired. Unit: ms. */
 const BEYOND_TTL_MS = 2000;
 /** How long the client check may take to pass after that, on top of its interval. Unit: ms. */
@@ -93,10 +95,13 @@ async function awaitStandby(
 ): Promise<void> {
   const deadline = Deadline.in(options.waitTimeout);
   for (let isFirst = true; deadline.leftMs > 0; isFirst = false) {
-    const report = await reportOn(client, group);
-    const { kind, status } = report?.group.plan ?? {};
-    if (report === null || kind !== "initial" || status !== "done" || report.readiness?.state !== "pending")
-      return;
+    const status = await statusOn(client, group);
+    const report = status?.groups.find((one) => one.group.id === group);
+    const plan = report?.group.plan;
+    if (status === null || report === undefined || plan?.kind !== "initial" || plan.status !== "done") return;
+    // A new standby is briefly "not ready", between its first report and its first passing check.
+    const isNew = status.clusterTimeMs - (plan.endedAtMs ?? 0) < NEW_GROUP_MS && report.data !== undefined;
+    if (!isNew && report.readiness?.state !== "pending") return;
     const { refusal } = await client.plan({ group, to: options.to ?? standbyOf(report) });
     if (refusal?.code !== "not_eligible") return;
     if (isFirst)

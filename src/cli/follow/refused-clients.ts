@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
-import type { GroupReport } from "../../core/model/admin.js";
+import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { Plan } from "../../core/model/state.js";
 import type { ClientStatus } from "../../core/model/status/clients.js";
 import { type Obstacle, type Readiness, refusesClients } from "../../core/model/status/readiness.js";
@@ -33,11 +33,14 @@ export async function askDespite(refusals: readonly Obstacle[], json: boolean, c
 }
 
 /** Null: no witness answers. */
-export function reportOn(client: AdminClient, group: string): Promise<GroupReport | null> {
-  return client.status({ filter: { groups: [group] } }).then(
-    ({ groups }) => groups.find((one) => one.group.id === group) ?? null,
-    (error: unknown) => (error instanceof AdminError ? null : Promise.reject(error)),
-  );
+export function statusOn(client: AdminClient, group: string): Promise<StatusReport | null> {
+  return client
+    .status({ filter: { groups: [group] } })
+    .catch((error: unknown) => (error instanceof AdminError ? null : Promise.reject(error)));
+}
+
+export async function reportOn(client: AdminClient, group: string): Promise<GroupReport | null> {
+  return (await statusOn(client, group))?.groups.find((one) => one.group.id === group) ?? null;
 }
 
 /** Waits briefly for the `client` check after a finished move, and prints the way back unless it passes. */
