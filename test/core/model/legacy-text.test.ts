@@ -33,6 +33,7 @@ import { oneLine } from "../../../src/io/log/printable.js";
 import { resolveSecret } from "../../../src/io/secrets/secret.js";
 import { NAME_MAX, TEXT_MAX } from "../../../src/protocol/admin/requests.js";
 import { guardRevocations } from "../../../src/witness/admin/revocation.js";
+import { askedBy } from "../../../src/witness/admin/roles.js";
 import { LocalFile, LocalRules } from "../../../src/witness/config/local.js";
 import { cluster } from "../../cli/simulated-cluster.js";
 import { scratchDirectory } from "../../support/directories.js";
@@ -90,6 +91,14 @@ function recordOf(log: Log, kind: AuditRecord["kind"], command: Command): AuditR
     history.find((one) => one.index === appliedIndex && one.kind === kind) ?? assert.fail(`no ${kind} record`)
   );
 }
+
+test("a caller is recognised in the name that a witness has stored", () => {
+  for (const hasTls of [false, true])
+    for (const caller of ["admin/ann", "admin/ops"]) {
+      const by = askedBy(caller, "ann", hasTls);
+      assert.deepEqual([legacy.isAskedBy(by, "ann"), legacy.isAskedBy(by, "bob")], [true, false]);
+    }
+});
 
 test("no pattern is left untested", () => {
   const elsewhere: Record<string, string> = {
