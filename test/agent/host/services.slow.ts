@@ -157,7 +157,7 @@ onHost("`agent units` refuses units that cannot follow the lease", async (host) 
   assert.equal(await host.run("find /etc/systemd -name '*pointsman*'"), "");
 });
 
-onHost("a reload updates the units, stops none, and only warns if it cannot", async (host) => {
+onHost("a reload updates the units, stops none, and says why if it cannot", async (host) => {
   const reload = (): Promise<string> => host.run("systemctl reload pointsman-agent");
   const tied = (): Promise<string> => host.run("systemctl show --value -p BindsTo worker second");
   const invocations = (): Promise<string> =>
@@ -181,7 +181,8 @@ onHost("a reload updates the units, stops none, and only warns if it cannot", as
   assert.deepEqual([await host.agentPid(), await tied()], [pid, both]);
 
   host.list([WORKER, "typo.service"]);
-  await reload();
+  // The new process refuses this file, because its units are not tied as it says.
+  await assert.rejects(reload());
   await logs(/units could not be updated.*typo.service is not-found/);
   assert.equal(await tied(), both);
   assert.equal(await invocations(), before);
@@ -190,10 +191,10 @@ onHost("a reload updates the units, stops none, and only warns if it cannot", as
   host.list([WORKER], 20_000, { groups: { other: { services: [WORKER] } } });
   const frozen = await host.agentPid();
   await host.run(`kill -STOP ${frozen}; echo 99999999999 > /run/pointsman-lease/my-shop.web`);
-  const reloaded = reload();
+  const refused = assert.rejects(reload());
   await logs(/no longer has group web/);
   await host.run(`echo ${10 ** 15} > /run/pointsman-lease/my-shop.web; kill -CONT ${frozen}`);
-  await reloaded;
+  await refused;
   assert.equal(await tied(), both);
 
   host.list([]);
