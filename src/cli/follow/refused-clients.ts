@@ -52,7 +52,9 @@ export async function warnUnlessServed(
 ): Promise<void> {
   const { group, from, to } = plan;
   let report = await reportOn(client, group);
-  if (report?.clients?.measured === undefined) return;
+  if (report === null)
+    return cli.note(`warning: no witness says whether clients are served. See \`pointsman status ${group}\``);
+  if (report.clients?.measured === undefined) return;
   const cacheMs = report.cacheMs ?? 0;
   if (cacheMs > Math.min(limitMs, CACHE_MAX_MS))
     return cli.note(
