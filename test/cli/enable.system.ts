@@ -4,6 +4,8 @@ import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { parse } from "yaml";
+import { PROBE_COMMENT } from "../../src/cli/setup/guided-file.js";
 import { AdminClient } from "../../src/client/admin-client.js";
 import { epoch } from "../../src/core/base/ids.js";
 import { until } from "../support/until.js";
@@ -67,4 +69,30 @@ test("enable refuses a group whose leave was interrupted, and says how to finish
   const { exit, stderr } = await ask("enable", "shop", "--yes");
   assert.equal(exit, 1);
   assert.match(stderr, /shop cannot be enabled: it has left Pointsman.*`pointsman leave shop`/);
+});
+
+test("enable removes the guided probe that a witness cannot reach, and keeps the operator's own", async () => {
+  for (const [comment, isKept] of [
+    [PROBE_COMMENT, false],
+    [" Our own.", true],
+  ] as const) {
+    const { file, data, metrics } = await document(`enable-probe-${isKept}`);
+    const verify = ["verify:", `  #${comment}`, "  timeout: 1s", '  probe: { tcp: "127.0.0.1:1" }'];
+    const text = (await readFile(file, "utf8"))
+      .replaceAll(/tcp: "[^"]+"/g, `tcp: "127.0.0.1:${metrics}"`)
+      .replace(/( *)mode: hold/, ["mode: observe", ...verify].map((key) => `$1${key}`).join("\n"));
+    await writeFile(file, text);
+    startWitness(file, data);
+    const ask = (...words: string[]) => run([...words, "-a", join(data, "admin.sock"), "--timeout", "1m"]);
+    await until(
+      "the cluster stores its configuration",
+      async () => (await ask("config", "adopt")).exit === 0,
+    );
+
+    const { stderr } = await ask("enable", "shop", "--yes", "--despite-trial", "--wait", "1s");
+    assert.equal(/cannot reach the address of shop/.test(stderr), !isKept, stderr);
+    const { mode, verify: left } = parse((await ask("config", "show")).stdout).groups.shop;
+    assert.equal(mode, "automatic", stderr);
+    assert.deepEqual(left, { timeout: "1s", ...(isKept && { probe: { tcp: "127.0.0.1:1" } }) });
+  }
 });

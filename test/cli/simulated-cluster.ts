@@ -100,6 +100,7 @@ export async function cluster(
   return {
     world,
     hosts,
+    address: `127.0.0.1:${server.port}`,
     get primary() {
       return hosts.host("a-1");
     },

@@ -4,7 +4,7 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { Plan } from "../../core/model/state.js";
-import type { ClientStatus } from "../../core/model/status/clients.js";
+import { type ClientStatus, PART_CHECKS } from "../../core/model/status/clients.js";
 import { type Obstacle, type Readiness, refusesClients } from "../../core/model/status/readiness.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -54,7 +54,7 @@ export async function warnUnlessServed(
   let report = await reportOn(client, group);
   if (report === null)
     return cli.note(`warning: no witness says whether clients are served. See \`pointsman status ${group}\``);
-  if (report.clients?.measured === undefined) return;
+  if (report.clients === undefined || !hasClientCheck(report.clients)) return;
   const cacheMs = report.cacheMs ?? 0;
   if (cacheMs > Math.min(limitMs, CACHE_MAX_MS))
     return cli.note(
@@ -75,6 +75,12 @@ export async function warnUnlessServed(
   const back = from === null ? "" : `\nTo move it back: pointsman switchover ${group} --to ${from} --wait`;
   const finding = clients.state === "not_served" ? "are NOT SERVED" : "may not be served";
   cli.note(`warning: clients ${finding} at ${to}: ${printable(clients.message)}${back}`);
+}
+
+/** A witness that has just started has no measurement yet, but names the check. */
+export function hasClientCheck({ check, measured }: Pick<ClientStatus, "check" | "measured">): boolean {
+  const parts = Object.values(PART_CHECKS);
+  return measured !== undefined || check.split(", ").some((one) => one !== "" && !parts.includes(one));
 }
 
 /** Whether clients are served, by results from after that cluster time. */
