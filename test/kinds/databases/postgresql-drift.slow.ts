@@ -154,6 +154,20 @@ paired(
   },
 );
 
+alone(
+  "the profile has no password that a missing quotation mark has put into another option",
+  async ({ a }) => {
+    await a.lead();
+    const rule = 'host crm all all ldap ldapserver=127.0.0.1 ldapbasedn="dc=crm ldapbindpasswd=sesame';
+    appendFileSync(`${a.data}/pg_hba.conf`, `${rule}\r\n`);
+    await a.reopen();
+    await upkeep(a);
+    const profile = readFileSync(`${a.data}/pgsql_tmp.profile`, "utf8");
+    assert.match(profile, /"host crm all all ldap".*"host crm all all ldap \.\.\."/);
+    assert.doesNotMatch(profile, /sesame/);
+  },
+);
+
 alone("the check names RHEL's package for pg_waldump", async ({ a }) => {
   const bin = `${a.data}-bin`;
   mkdirSync(bin);

@@ -142,6 +142,40 @@ test("join copies no rule that has a secret or a control character, nor one to w
   assert.equal(left.length, 3);
 });
 
+test("a missing quotation mark does not make a secret part of an option that is shown", () => {
+  for (const rest of [
+    'ldap ldapserver=l ldapbasedn="dc=shop ldapbinddn="cn=pg" ldapbindpasswd="sesame"',
+    'ldap ldapserver=l ldapbasedn="dc=shop ldapbindpasswd=sesame',
+    'radius map="staff radiussecrets=sesame',
+  ])
+    assert.deepEqual(access(`host all all all ${rest}`).rules, [
+      `host all all all ${rest.split(" ")[0]} ...`,
+    ]);
+});
+
+test("with the packages' files and an application's rule, join leaves nothing missing at either site", async (t) => {
+  const stock = (local: string, host: string): string =>
+    ["all", "replication"]
+      .map(
+        (db) =>
+          `local ${db} all ${local}; host ${db} all 127.0.0.1/32 ${host}; host ${db} all ::1/128 ${host}`,
+      )
+      .join("; ");
+  const debian = (local: string, host: string): string => `local all postgres peer; ${stock(local, host)}`;
+  const current = debian("peer", "scram-sha-256");
+  for (const [primary, standby] of [
+    [current, current],
+    [debian("peer", "md5"), current],
+    [debian("md5", "scram-sha-256"), current],
+    [stock("peer", "scram-sha-256"), stock("peer", "ident")],
+  ] as const) {
+    const theirs = `${primary}; ${APP}`;
+    assert.ok(refused(theirs, standby).includes(APP));
+    const ours = (await admitted(t, access(theirs), standby)).read("pg_hba.conf");
+    assert.deepEqual([refused(theirs, ours), refused(ours, theirs)], [[], []], ours);
+  }
+});
+
 test("for random files, join admits all that the primary admits, and nothing that both refused", async (t) => {
   let seed = 1;
   const pick = <T>(items: readonly T[]): T => {

@@ -46,6 +46,8 @@ const METHOD =
 /** The options that decide who is admitted. */
 const SHOWN =
   /^(map|clientcert|clientname|include_realm|krb_realm|pamservice|ldap(basedn|prefix|suffix|search[a-z]+))=/;
+/** If a quotation mark is missing, an option includes the following ones. */
+export const SECRET_OPTIONS = "ldapbindpasswd|radiussecrets";
 
 export function fieldsOf(line: string): Fields {
   const fields: string[][] = [];
@@ -72,7 +74,7 @@ export function parseRule(fields: Fields): Rule | null {
   if (connections === undefined || !METHOD.test(method) || fields.some((field) => field.length === 0))
     return null;
   const options = fields.slice(methodAt + 1).flat();
-  const shown = options.filter((option) => SHOWN.test(unquoted(option)));
+  const shown = options.filter((option) => SHOWN.test(unquoted(option)) && !option.match(SECRET_OPTIONS));
   const isPartial = shown.length < options.length;
   const scope = [
     connections,

@@ -7,6 +7,7 @@
 import type { DataFacts } from "../../../core/model/database/data.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { type AccessFiles, type AccessLines, readAccessLines } from "./hba-files.js";
+import { SECRET_OPTIONS } from "./hba-rule.js";
 import type { Server } from "./server.js";
 import { SETTINGS_FILE, type Settings } from "./settings.js";
 
@@ -44,7 +45,7 @@ const query = (user: string): string => `SELECT json_build_object(
   'settings', (SELECT json_object_agg(name, replace(value, ', ', ',')) FROM (${SETTINGS}) s WHERE value IS NOT NULL),
   'rules', ARRAY(SELECT CASE WHEN error IS NOT NULL OR type IS NULL THEN 'an invalid line' ELSE concat_ws(' ', type, array_to_string(database, ','),
       array_to_string(user_name, ','), address, netmask, auth_method, (SELECT string_agg(o, ' ') FROM unnest(options) o
-        WHERE o ~ '^(map|clientcert|include_realm|krb_realm|pamservice|ldap(basedn|prefix|suffix|search[a-z]+))=')) END
+        WHERE o ~ '^(map|clientcert|include_realm|krb_realm|pamservice|ldap(basedn|prefix|suffix|search[a-z]+))=' AND o !~ '${SECRET_OPTIONS}')) END
     FROM pg_hba_file_rules WHERE type IS NULL OR database <> '{replication}' AND user_name <> ARRAY['${user}']),
   'maps', ARRAY(SELECT concat_ws(' ', map_name, sys_name, pg_username) FROM pg_ident_file_mappings WHERE pg_username <> '${user}'),
   'written', (${WRITTEN}),
