@@ -62,4 +62,13 @@ test("pg_hba.conf gets only the lines that it lacks, before any rule that would 
     /postgres,replication pointsman fd00::2\/128/,
   );
   assert.match(linesFor("hostssl all all all cert"), /^sed -i .*'1i host postgres,replication pointsman/);
+  // The files do not say whom these rules match.
+  for (const rule of [
+    "host all all samenet ldap",
+    "host all all .example.com gss",
+    "host all +staff all pam",
+  ])
+    assert.match(linesFor(rule), /^sed -i .*'1i host postgres,replication pointsman/, rule);
+  assert.match(linesFor("host all all samenet md5"), /^cat >> .*^host postgres,replication pointsman/ms);
+  assert.match(linesFor("host all ann all ldap"), /^cat >> /);
 });

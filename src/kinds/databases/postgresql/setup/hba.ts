@@ -31,15 +31,21 @@ export function hbaLines(file: string, present: readonly string[], logins: reado
   const added: string[] = [];
   let isShadowed = false;
   for (const { user, address, databases } of logins) {
-    const methods = databases.map((name) => {
+    const missing = databases.filter((name) => {
       const database = name === "replication" ? REPLICATION : nameRange(name);
-      return rules.find((rule) => matches(rule, [TLS, database, nameRange(user), addressRange(address)]))
-        ?.method;
+      const login = [TLS, database, nameRange(user), addressRange(address)];
+      const scope = login.map((range) => [range]);
+      // A rule for a group or a host name may match too.
+      const first = rules.find((rule) =>
+        WITH_PASSWORD.includes(rule.method) ? matches(rule, login) : mayOverlap(rule.scope, scope),
+      );
+      if (first === undefined) return true;
+      const isRefused = !WITH_PASSWORD.includes(first.method);
+      isShadowed ||= isRefused;
+      return isRefused;
     });
-    const missing = databases.filter((_, at) => !WITH_PASSWORD.includes(methods[at] ?? ""));
     if (missing.length === 0) continue;
     added.push(`host ${missing.join()} ${user} ${address}/${isIPv6(address) ? 128 : 32} scram-sha-256`);
-    isShadowed ||= methods.some((method) => method !== undefined && !WITH_PASSWORD.includes(method));
   }
   // The first matching rule decides, so the new rules go to the top if an existing one would shadow them.
   return isShadowed
