@@ -121,12 +121,55 @@ paired("a typo is reported, and holds up neither the loss of a standby nor a pro
   await b.insert(1);
 });
 
+alone("a disabled line keeps its running value, also if an earlier line has that setting", async ({ a }) => {
+  const file = `${a.data}/postgresql.conf`;
+  configure(a, "# first = 1\nwork_mem = 5MB\r\n Work_Mem = 7MB\r\ntemp_buffers = 9MB\n");
+  await a.lead();
+  await a.sql(RELOAD);
+  await until("it has loaded", async () => (await a.sql("SHOW work_mem")) === "7MB");
+  writeFileSync(
+    file,
+    readFileSync(file, "utf8").replace("# first =", "first = =").replace("= 7MB", "= 8 MB"),
+  );
+  await a.must({ kind: "sync", sites: [], awaitsStandby: true });
+  assert.equal(await a.sql("SHOW work_mem"), "7MB");
+  const kept = readFileSync(file, "utf8").match(/^\w+(?=.*kept by Pointsman)/gm);
+  assert.deepEqual(kept, ["work_mem"], "the correct lines after a syntax error are not repeated");
+});
+
+alone("several typos are disabled in a file without a final newline", async ({ a }) => {
+  const file = `${a.data}/postgresql.conf`;
+  configure(a, "work_mem = 7MB\ntemp_buffers = 9MB\n");
+  await a.lead();
+  await a.sql(RELOAD);
+  await until("it has loaded", async () => (await a.sql("SHOW work_mem")) === "7MB");
+  const typos = ["work_mem = 8 MB", "temp_bufers = 8MB", "last ="];
+  writeFileSync(file, readFileSync(file, "utf8").replace(/work_mem = 7MB.*/s, typos.join("\n")));
+  const before = readFileSync(file, "utf8");
+  await a.must({ kind: "sync", sites: [], awaitsStandby: true });
+  const after = readFileSync(file, "utf8");
+  assert.equal(after.replace(/^# disabled by Pointsman: |.*kept by Pointsman\n/gm, ""), `${before}\n`);
+  assert.equal(await a.sql("SHOW work_mem", "SHOW temp_buffers"), "7MB\n9MB");
+});
+
+alone("files that cannot be checked do not pass", async ({ a }) => {
+  await a.lead();
+  await a.sql("ALTER VIEW pg_file_settings RENAME COLUMN error TO other");
+  assert.match(
+    await configFaults(a),
+    /^the configuration files could not be checked: .*"error" does not exist/,
+  );
+  await a.pgCtl("stop");
+  assert.equal(await configFaults(a), "");
+});
+
 alone("a file that keeps the server from reloading or starting is named in the failure", async ({ a }) => {
   await a.lead();
   configure(a, "shared_buffers = 32MB\n");
   assert.equal(await configFaults(a), "", "a setting that waits for a restart is no error");
   configure(a, "shared_buffers = 4G\n");
   assert.match(await configFaults(a), /^PostgreSQL would not start again .*"shared_buffers": "4G"/);
+  assert.equal(await configFaults(a), await configFaults(a), "the text has no time or pid");
 
   // The server can read this directory, but only root can write there.
   const included = `${a.data}/../../included.conf`;

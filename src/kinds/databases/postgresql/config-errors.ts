@@ -23,9 +23,10 @@ const ERRORS = `sourcefile AS file, sourceline AS line, error FROM pg_file_setti
 /** An invalid value, or one that only waits for a restart. A reload still applies the other lines. */
 const NOT_APPLIED = "setting could not be applied";
 const TYPO = /^(syntax error|unrecognized)/;
-/** The running server's settings that no line of its files has any more. A reload would reset them. */
-const UNSET = `name, setting, sourcefile AS file FROM pg_settings WHERE source = 'configuration file'
-  AND lower(name) NOT IN (SELECT lower(name) FROM pg_file_settings WHERE name <> '')`;
+/** The running server's settings from its files. `isUnset`: no line has it, as far as the first syntax error. */
+const LOADED = `name, setting, sourcefile AS file,
+  lower(name) NOT IN (SELECT lower(name) FROM pg_file_settings WHERE name <> '') AS "isUnset"
+  FROM pg_settings WHERE source = 'configuration file'`;
 /** The lines to add. They may contain secrets, so they are no argument. Backups skip this name. */
 const ADDED = "pgsql_tmp.added";
 /** PostgreSQL miscounts a last line that has no end, so such a file only gets that end in this round. */
@@ -41,22 +42,30 @@ interface FileError {
   readonly error: string;
 }
 
+interface Loaded {
+  readonly file: string;
+  readonly name: string;
+  readonly setting: string;
+  readonly isUnset: boolean;
+}
+
 function describe({ file, line, error }: FileError): string {
   return `${file} line ${line} has an error (${error})`;
 }
 
+function fault(message: string, blocks = false): HostFault {
+  return { code: CONFIG_BROKEN, message, blocks };
+}
+
 /** Call this after the other checks: it uses `sql` only if they have left it open. Never rejects. */
 export async function configFaults(files: Installation, sql: Session): Promise<HostFault[]> {
-  const fault = (message: string, blocks = false): HostFault => ({ code: CONFIG_BROKEN, message, blocks });
-  // The other checks report a server or a file that cannot be read.
-  const errors = sql.isOpen ? await sql.rows<FileError>(ERRORS).catch(() => []) : [];
-  const faults = errors
-    .filter(({ error }) => error !== NOT_APPLIED)
-    .map((one) =>
-      fault(`${describe(one)}, so PostgreSQL cannot reload or start: correct it`, TYPO.test(one.error)),
-    );
-  const invalid = faults.length === 0 && errors.length > 0 ? await invalidValue(files) : null;
-  if (invalid !== null) faults.push(fault(`PostgreSQL would not start again (${invalid}): correct that`));
+  const unchecked = async ({ message }: Error): Promise<HostFault[]> =>
+    (await exists(files.path("postmaster.pid")).catch(() => true))
+      ? [fault(`the configuration files could not be checked: ${message}`)]
+      : [];
+  // The other checks report a server or a file that cannot be read. The second try is for one that was restarting.
+  const find = (): Promise<HostFault[]> => errorFaults(files, sql);
+  const faults = sql.isOpen ? await find().catch(find).catch(unchecked) : [];
   const stored = await readConfiguration(files).catch(() => null);
   const disabled = stored?.main.get(DISABLED) ?? stored?.auto.get(DISABLED);
   if (disabled !== undefined)
@@ -68,10 +77,23 @@ export async function configFaults(files: Installation, sql: Session): Promise<H
   return faults;
 }
 
-/** Only the server's own program can tell an invalid value from one that waits for a restart. */
-async function invalidValue(files: Installation): Promise<string | null> {
-  const output = await files.configured("port").catch(() => "");
-  return output.includes("contains errors") ? lastError(output) : null;
+async function errorFaults(files: Installation, sql: Session): Promise<HostFault[]> {
+  const errors = await sql.rows<FileError>(ERRORS);
+  const faults = errors
+    .filter(({ error }) => error !== NOT_APPLIED)
+    .map((one) =>
+      fault(`${describe(one)}, so PostgreSQL cannot reload or start: correct it`, TYPO.test(one.error)),
+    );
+  if (faults.length > 0 || errors.length === 0) return faults;
+  try {
+    // Only the server's own program can tell an invalid value from one that waits for a restart.
+    await files.configured("port");
+    return [];
+  } catch (error) {
+    const { message } = error as Error;
+    if (!message.includes("contains errors")) throw error;
+    return [fault(`PostgreSQL would not start again (${lastError(message)}): correct that`)];
+  }
 }
 
 /** Disables the lines that make the server ignore a reload. Rejects with the line that it cannot disable. */
@@ -97,21 +119,25 @@ async function disable(
   errors: readonly FileError[],
   signal: AbortSignal,
 ): Promise<void> {
-  const unset = await sql.rows<Record<"name" | "setting" | "file", string>>(UNSET, signal);
+  const loaded = await sql.rows<Loaded>(LOADED, signal);
   // After a missing include, the server does not get as far as postgresql.auto.conf.
-  const wouldLose = unset.some((one) => !one.file.endsWith(`/${SETTINGS_FILE}`));
+  const wouldLose = loaded.some((one) => one.isUnset && !one.file.endsWith(`/${SETTINGS_FILE}`));
   for (const { error } of errors.filter((one) => !TYPO.test(one.error))) {
     const included = /^could not open \w+ "(.*)"/.exec(error)?.[1];
     if (included === undefined || wouldLose || (await exists(included)))
       throw new Error("without that line, other settings would be lost");
   }
-  // A line that worked before its typo must not fall back to the default, such as `ssl = off`.
-  const kept = unset
-    .filter((one) => one.file === file)
+  const lines = [...new Set(errors.map(({ line }) => line))];
+  // A line that worked before its typo must not fall back to an earlier line or the default, such as `ssl = off`.
+  const lastLines = await lastLinesIn(files, file, signal);
+  const kept = loaded
+    .filter((one) => {
+      const last = lastLines.get(one.name.toLowerCase());
+      return one.file === file && (last === undefined ? one.isUnset : lines.includes(last));
+    })
     .map(({ name, setting }) => `${name} = ${quoted(setting)} # the running value, kept by Pointsman\n`);
   await files.write(ADDED, kept.join(""));
-  const lines = [...new Set(errors.map(({ line }) => line))];
-  const edits = [...lines.map((line) => `${line}s/^/${DISABLED}/`), `${lines[0]}r ${files.path(ADDED)}`];
+  const edits = [...lines.map((line) => `${line}s/^/${DISABLED}/`), `${lines.at(-1)}r ${files.path(ADDED)}`];
   // The database's owner chooses what is included, so the edit must not have root's rights.
   const command = [
     ...(await files.owner()).prefix,
@@ -126,4 +152,15 @@ async function disable(
   } finally {
     await files.write(ADDED, null);
   }
+}
+
+/** For each name in lower case, the number of the last line that begins with it. */
+async function lastLinesIn(
+  files: Installation,
+  file: string,
+  signal: AbortSignal,
+): Promise<Map<string, number>> {
+  const script = `grep -anoE '^[[:space:]]*[[:alnum:]_.]+' "$1" || [ $? = 1 ]`;
+  const found = (await files.shell("reading it", script, [file], { signal })).toLowerCase();
+  return new Map([...found.matchAll(/(\d+):\s*(\S+)/g)].map(([, line, name = ""]) => [name, Number(line)]));
 }

@@ -2,13 +2,10 @@
 import type { SiteId } from "../../../core/base/ids.js";
 import { type HostFault, LOGIN_MISSING } from "../../../core/model/status/readiness.js";
 import { exists } from "../../../io/files.js";
-import { POSTGRESQL_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { oneLine } from "../../../io/log/printable.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { differingSettings, listed, loginFaults } from "../differences.js";
-import { run } from "../programs.js";
 import { type AccessFiles, type AccessLines, readAccessLines } from "./hba-files.js";
-import type { Installation } from "./installation.js";
 import {
   type Access,
   clientMaps,
@@ -60,24 +57,13 @@ export async function differencesWhileStopped(server: Server, signal: AbortSigna
   }
 }
 
-/** The value of a setting with which the server would start. Reading it needs no database. */
-export async function configured(
-  files: Installation,
-  options: readonly string[],
-  name: string,
-): Promise<string> {
-  // -C must come first, or `postgres` does not leave a running server's directory alone.
-  const command = [...(await files.owner()).prefix, await files.program("postgres"), "-C", name, ...options];
-  return run(`reading PostgreSQL's ${name}`, command, { timeoutMs: POSTGRESQL_QUERY_MS_MAX });
-}
-
 /** The access that a server with these options would give as a copy of `theirs`. */
 export async function configuredAccess(
   server: Server,
   options: readonly string[],
   theirs: Profile,
 ): Promise<{ files: AccessFiles; access: Access }> {
-  const value = (name: string): Promise<string> => configured(server, options, name);
+  const value = (name: string): Promise<string> => server.configured(name, options);
   const files = { hba: await value("hba_file"), ident: await value("ident_file") };
   // If only ALTER SYSTEM has turned it on at the primary, the copy brings that setting.
   const hasTls = theirs.written?.["ssl"] === undefined || (await value("ssl")) === "on";

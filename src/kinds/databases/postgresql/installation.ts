@@ -1,9 +1,11 @@
 /** PostgreSQL's files and programs on this host. */
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { POSTGRESQL_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import type { ServerConfig } from "../contract.js";
 import { DataDirectory, list } from "../directory.js";
 import { DatabaseError } from "../error.js";
+import { run } from "../programs.js";
 
 export interface PostgresqlConfig extends ServerConfig {
   readonly kind: "postgresql";
@@ -129,15 +131,16 @@ export class Installation extends DataDirectory {
     );
   }
 
-  /** What the server's program prints for a setting: the value for its next start comes last, or else its error. */
-  async configured(name: string): Promise<string> {
-    const server = [
-      await this.program("postgres"),
-      "-D",
-      this.config.data,
-      ...(await this.serverArguments()),
-    ];
-    return this.shell("reading its settings", '"$@" 2>&1 || :', [...server, "--lc-messages=C", "-C", name]);
+  /**
+   * The value of a setting with which the server would start. Rejects with the error in its files.
+   * `options`: those that find the configuration. With them, it needs no database.
+   */
+  async configured(name: string, options?: readonly string[]): Promise<string> {
+    const words = options ?? ["-D", this.config.data, ...(await this.serverArguments())];
+    // -C must come first, or `postgres` does not leave a running server's directory alone.
+    const server = [await this.program("postgres"), "-C", name, ...words];
+    const command = [...(await this.owner()).prefix, ...server, "--lc-messages=C", "--log-line-prefix="];
+    return run(`reading PostgreSQL's ${name}`, command, { timeoutMs: POSTGRESQL_QUERY_MS_MAX });
   }
 
   /** The server's arguments: those of its last start, or else what finds its configuration. */

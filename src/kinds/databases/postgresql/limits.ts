@@ -20,7 +20,7 @@ export async function lowLimits(files: Installation, least: Settings = {}): Prom
   const low = LIMITS.flatMap((name, at): [string, string][] => {
     const logged = new RegExp(`^${name.replace("transaction", "xact")} setting: +(\\d+)`, "m").exec(control);
     const needed = Math.max(Number(logged?.[1] ?? 0), Number(least[name] ?? 0));
-    return needed > Number(configured[at]?.split("\n").at(-1)) ? [[name, `${needed}`]] : [];
+    return needed > Number(configured[at]) ? [[name, `${needed}`]] : [];
   });
   return Object.fromEntries(low);
 }

@@ -1,7 +1,7 @@
 /** What clients would miss at a standby: the primary's logins, which the setup offers to add, and its settings. */
 import { DatabaseError } from "../../error.js";
 import type { Needs, Task } from "../../setup/product.js";
-import { accessOf, configured, configuredAccess } from "../drift.js";
+import { accessOf, configuredAccess } from "../drift.js";
 import { partiesOf } from "../logins.js";
 import { fetchProfile } from "../profile.js";
 import type { Server } from "../server.js";
@@ -42,7 +42,7 @@ async function otherSettings(
   for (const [name, value] of Object.entries(theirs)) {
     // The server converts both values to one unit. It may not know an extension's setting, or a locale.
     const read = (...more: string[]): Promise<string | null> =>
-      configured(server, [...options, ...more], name).catch(() => null);
+      server.configured(name, [...options, ...more]).catch(() => null);
     const ours = await read();
     if (ours === null || (ours !== value && ours !== (await read("-c", `${name}=${value}`))))
       lines.push(`${name} = ${/^\w+$/.test(value) ? value : quoted(value)}`);

@@ -17,7 +17,6 @@ import {
   type Start,
   type Task,
 } from "../../setup/product.js";
-import { configured } from "../drift.js";
 import { readRules } from "../hba-files.js";
 import { Installation, type PostgresqlConfig } from "../installation.js";
 import { writeProfile } from "../profile.js";
@@ -96,7 +95,7 @@ async function locate({ unit, pid, argv, env }: Start): Promise<Instance | null>
   };
   if (text === null) return instance;
   const files = new Installation(configOf(instance, {}));
-  return { ...instance, port: Number(await configured(files, optionsFor(config), "port")) };
+  return { ...instance, port: Number(await files.configured("port", optionsFor(config))) };
 }
 
 /**
@@ -241,7 +240,7 @@ async function reconfigure(
     "max_slot_wal_keep_size",
     ...LIMITS,
   ]))
-    next[name] = await configured(server, options, name);
+    next[name] = await server.configured(name, options);
   const pending = running === null ? [] : unmetIn(running);
   // The running server may have a setting from its command line.
   const missing = unmetIn(next).filter(
@@ -254,7 +253,7 @@ async function reconfigure(
       .map(({ name, wanted }) => `${name} = ${wanted}`);
   const access = await accessLines(
     server,
-    running?.["hba_file"] ?? (await configured(server, options, "hba_file")),
+    running?.["hba_file"] ?? (await server.configured("hba_file", options)),
   );
   const lines = [
     ...appendTo(config, textFor(false)),
