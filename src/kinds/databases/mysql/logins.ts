@@ -74,10 +74,16 @@ interface Admission {
   readonly variables: Row;
 }
 
-async function readAdmission(server: Server, session: Session, signal: AbortSignal): Promise<Admission> {
+/** `which`: a condition on the accounts. */
+async function readAdmission(
+  server: Server,
+  session: Session,
+  which: string,
+  signal: AbortSignal,
+): Promise<Admission> {
   const sql = server.config.kind === "mysql" ? SQL.mysql : SQL.mariadb;
   // The agents try their own logins.
-  const query = `${sql.accounts} AND ${OF_CLIENTS} AND user <> ${quote(server.config.user)} ORDER BY user, host`;
+  const query = `${sql.accounts} AND ${which} AND user <> ${quote(server.config.user)} ORDER BY user, host`;
   const [rows = [], ...granted] = await session.run([query, sql.roles, ...RIGHTS].join(";"), signal);
   const accounts = new Map<string, Account>();
   for (const { user, host = "", plugin = "", digest = "", tls, isLocked, isExpired } of rows) {
@@ -176,7 +182,9 @@ export async function runningLoginFaults(
   primary: Session,
   signal: AbortSignal,
 ): Promise<HostFault[]> {
-  const read = (session: Session): Promise<Admission> => readAdmission(server, session, signal);
+  // An account for this host's name is one of the clients' at the primary.
+  const read = (session: Session): Promise<Admission> =>
+    readAdmission(server, session, session === primary ? OF_CLIENTS : "TRUE", signal);
   const [theirs, first] = [await read(primary), await read(own)];
   const faults = settingFaults(server, first, theirs, site);
   const suspects = compareAccounts(first, theirs);
@@ -208,7 +216,8 @@ export async function stoppedLoginFaults(
   primary: Session,
   signal: AbortSignal,
 ): Promise<HostFault[]> {
-  const [variables, theirs] = [await nextVariables(server), await readAdmission(server, primary, signal)];
+  const variables = await nextVariables(server);
+  const theirs = await readAdmission(server, primary, OF_CLIENTS, signal);
   const given = await primary.column(GIVEN_PLUGINS, signal);
   const willLoad = (plugin: string): boolean => {
     const option = variables[plugin.toLowerCase()];
