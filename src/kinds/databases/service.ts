@@ -22,6 +22,12 @@ interface ServiceConfig extends Omit<ServerConfig, "hosts"> {
   readonly bin: string | null;
 }
 
+/** The first errors in a server's log, which are the cause of its later ones. Null: it has none. */
+export function firstErrors(log: string): string | null {
+  const lines = log.match(/^.*\b(ERROR|FATAL)\b.*/gm);
+  return lines && oneLine(lines.slice(0, 2).join(" "), 300);
+}
+
 export class Service extends DataDirectory {
   readonly product: Product;
   readonly #config: ServiceConfig;
@@ -66,11 +72,10 @@ export class Service extends DataDirectory {
         : ["systemctl", "--no-ask-password", "restart", unit];
     const startedAtMs = Date.now();
     await run(`starting ${this.product.name}`, start, { signal }).catch(async (error: Error) => {
-      // systemctl says only that the start has failed. The server's first errors are the cause of its later ones.
-      const journal = signal.aborted ? "" : await journalOf(unit, startedAtMs);
-      const logged = journal.match(/^.*\b(ERROR|FATAL)\b.*/gm)?.slice(0, 2);
-      if (logged === undefined) throw error;
-      throw new DatabaseError(`${this.product.name} did not start: ${oneLine(logged.join(" "), 300)}`);
+      // systemctl says only that the start has failed.
+      const logged = signal.aborted ? null : firstErrors(await journalOf(unit, startedAtMs));
+      if (logged === null) throw error;
+      throw new DatabaseError(`${this.product.name} did not start: ${logged}`);
     });
   }
 

@@ -4,6 +4,10 @@ import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from
 import { setTimeout as sleep } from "node:timers/promises";
 import mysql from "mysql2/promise";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../src/io/limits/databases.js";
+import { runningLoginFaults } from "../../../src/kinds/databases/mysql/logins.js";
+import { MARIADB } from "../../../src/kinds/databases/mysql/mariadb.js";
+import { MYSQL } from "../../../src/kinds/databases/mysql/mysql.js";
+import { Server } from "../../../src/kinds/databases/mysql/server.js";
 import { Session } from "../../../src/kinds/databases/mysql/session.js";
 import { exec } from "../../e2e/harness/data/mysql-instance.js";
 import { makeCertificates } from "../../support/database-certificates.js";
@@ -102,6 +106,36 @@ paired(
     assert.deepEqual([await admits(b, "web"), await admits(b, "late")], [true, true]);
   },
 );
+
+alone("an account for the standby's own host name is not missing there", async ({ a }, t) => {
+  await a.sql(`${createUser("web@db1")}; ${createUser("web@db2")}`);
+  const place = { group: "shop", site: a.id, stateDir: a.file("../state"), addresses: [], hasLease: "true" };
+  const server = new Server(a.isMysql ? MYSQL : MARIADB, a.config, place);
+  // All servers of a test have one host name.
+  const sessionAt = (host: string): Session => {
+    const session = server.session();
+    const run = session.run.bind(session);
+    session.run = (sql, ...rest) => run(sql.replaceAll("@@hostname", `'${host}'`), ...rest);
+    t.after(() => session.end());
+    return session;
+  };
+  const signal = AbortSignal.timeout(45_000);
+  assert.deepEqual(await runningLoginFaults(server, sessionAt("db2"), a.id, sessionAt("db1"), signal), []);
+});
+
+alone("a server that does not start is reported with the errors of that start", async ({ a }) => {
+  await a.kill();
+  const original = readFileSync(a.keys.config, "utf8");
+  for (const [name, text] of [
+    ["first_typo", original],
+    ["second_typo", original],
+    ["third_typo", original.replace(/^log_error=.*\n/m, "")],
+  ]) {
+    writeFileSync(a.keys.config, `${text}${name}=1\n`);
+    await a.reopen();
+    await a.refuses({ kind: "start" }, new RegExp(`does not start: [^']*unknown variable '${name}=1'`));
+  }
+});
 
 paired("options that refuse a login are named, also while the standby is stopped", async ({ a, b }) => {
   const top = a.file("../../tls");

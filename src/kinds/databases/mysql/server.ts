@@ -16,6 +16,7 @@ import { run } from "../programs.js";
 import { Service } from "../service.js";
 import { clientTls, type DatabaseTls } from "../tls.js";
 import type { Dialect } from "./dialect.js";
+import { OUTPUT, watchErrorLog } from "./error-log.js";
 import { OldTables } from "./old-tables.js";
 import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
 import { readState, type State } from "./state.js";
@@ -273,6 +274,7 @@ export class Server extends Service {
   /** Waits for an answer for as long as the process lives: crash recovery has no limit. */
   async boot(signal: AbortSignal): Promise<State> {
     const isNew = !(await this.isRunning());
+    let loggedErrors = async (): Promise<string | null> => null;
     if (isNew) {
       await this.seal();
       await this.requireReadOnlyStart();
@@ -280,14 +282,16 @@ export class Server extends Service {
       // MySQL does not start while the pid in this file exists, even as a zombie.
       const unlock = 'if grep -qs "^State:.Z" "/proc/$(cat "$1")/status"; then rm -f "$1" || :; fi';
       await this.shell("removing a lock file", unlock, [`${await this.socket()}.lock`]);
-      const fork = ["sh", "-c", 'cd "$0" && exec setsid -f "$@" </dev/null >>server.log 2>&1', this.path()];
+      loggedErrors = await watchErrorLog(this, (await this.options())["log_error"]);
+      const fork = ["sh", "-c", `cd "$0" && exec setsid -f "$@" </dev/null >>${OUTPUT} 2>&1`, this.path()];
       await this.launch(async () => [...fork, ...(await this.command())], signal);
       await poll(() => this.isRunning(), signal, 1000);
     }
     const waitOrFail = async (error: Error): Promise<false> => {
       if (isRefusal(error) || "retriable" in error) throw error;
       if (await this.isRunning()) return false;
-      throw new DatabaseError(`${this.dialect.name} does not start: see its error log`);
+      const why = (await loggedErrors()) ?? "see its error log";
+      throw new DatabaseError(`${this.dialect.name} does not start: ${why}`);
     };
     await poll(() => this.state(signal).then(() => true, waitOrFail), signal);
     const state = await this.state(signal);
