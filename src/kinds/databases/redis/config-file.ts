@@ -13,7 +13,8 @@ const DEFAULTS: Fields = {
   "protected-mode": "yes",
 };
 const INCLUDES_MAX = 8;
-const QUOTED = /"((?:\\.|[^"\\])*)"|'(.*?)'/g;
+const QUOTED = /"((?:\\.|[^"\\])*)"|'((?:\\'|[^'])*)'/g;
+const ESCAPES: Fields = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07" };
 const WORD = new RegExp(`(?:${QUOTED.source}|\\S)+`, "g");
 
 /** A line that is neither empty nor a comment. */
@@ -60,6 +61,15 @@ export function pathIn({ dir = "" }: Fields, path: string): string {
 
 function wordsOf(line: string): string[] {
   return (line.match(WORD) ?? []).map((word) =>
-    word.replace(QUOTED, (_, escaped?: string, plain = "") => escaped?.replace(/\\(.)/g, "$1") ?? plain),
+    word.replace(QUOTED, (_, escaped?: string, plain = "") =>
+      escaped === undefined ? plain.replaceAll("\\'", "'") : unescaped(escaped),
+    ),
+  );
+}
+
+/** CONFIG REWRITE writes each byte of a character outside ASCII in hexadecimal. */
+function unescaped(text: string): string {
+  return text.replace(/(?:\\x[\da-fA-F]{2})+|\\(.)/g, (bytes, one?: string) =>
+    one === undefined ? Buffer.from(bytes.replaceAll("\\x", ""), "hex").toString() : (ESCAPES[one] ?? one),
   );
 }
