@@ -26,6 +26,8 @@ export interface Assignment {
 }
 
 const NETWORKD = /^[^/]+\.network(?:\.d\/[^/]+\.conf)?$/;
+/** The programs skip the backups that people and packages make. */
+const IFCFG = /^ifcfg-[^/]*(?<!~|\.(?:bak|old|orig|rej|rpmnew|rpmorig|rpmsave))$/;
 
 /** netplan comes first, because it generates the files of the last two. */
 export const MANAGERS = {
@@ -37,16 +39,16 @@ export const MANAGERS = {
   ifupdown: {
     places: { "/etc/network": /^interfaces(?:\.d\/[^/]+)?$/ },
     assignments:
-      /(?<=^[ \t]*)(?:address\s.*|(?:post-)?up\s.*\bip\s.*\ba(?:ddr(?:ess)?)?\s+(?:add|replace)\s.*)/gm,
+      /(?<=^[ \t]*)(?:address\s.*|(?:post-)?up\s.*\b(?:ip\s.*\ba(?:ddr(?:ess)?)?\s+(?:add|replace)|ifconfig)\s.*)/gm,
   },
   networkManager: {
     places: {
-      "/etc/NetworkManager/system-connections": /^[^/]+$/,
-      "/etc/sysconfig/network-scripts": /^ifcfg-[^/]*$/,
+      "/etc/NetworkManager/system-connections": /^[^./][^/]*(?<!~)$/,
+      "/etc/sysconfig/network-scripts": IFCFG,
       // SUSE's wicked uses the same keys.
-      "/etc/sysconfig/network": /^ifcfg-[^/]*$/,
+      "/etc/sysconfig/network": IFCFG,
     },
-    assignments: /^(?:address(?:es)?\d*=[^,\n]*|IPADDR\w*=.*|IPV6ADDR(?:_SECONDARIES)?=.*)/gm,
+    assignments: /(?<=^[ \t]*)(?:address(?:es)?\d* *=[^,\n]*|IPADDR\w*=.*|IPV6ADDR(?:_SECONDARIES)?=.*)/gm,
   },
   networkd: {
     places: {

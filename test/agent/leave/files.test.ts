@@ -86,6 +86,20 @@ test("drop-ins and SUSE's files count, but not what netplan generated from a lin
   assert.equal(await fileIn("/run/systemd/network/10-netplan-eth1.network", "Address=10.50.0.10/24\n"), null);
 });
 
+test("a backup that the network's programs skip does not count, and a key may have spaces", async (t) => {
+  const ifcfg = "/etc/sysconfig/network-scripts/ifcfg-eth1";
+  const backups = ["~", ".bak", ".orig", ".rpmsave"].map((end) => [ifcfg + end, "IPADDR1=10.50.0.10\n"]);
+  const keyfile = "/etc/NetworkManager/system-connections/lan.nmconnection";
+  const files = { ...Object.fromEntries(backups), [`${keyfile}~`]: "address2=10.50.0.10/24\n" };
+  assert.equal(await fileWithAddress(VIP, folderWith(t, files)), null);
+  for (const [path, text] of [
+    [keyfile, "[ipv4]\r\naddress2 = 10.50.0.10/24\r\n"],
+    [`${ifcfg}.100`, '  IPADDR="10.50.0.10"'],
+    ["/etc/network/interfaces", "iface eth1 inet dhcp\n\tpost-up ifconfig eth1:0 10.50.0.10 up\n"],
+  ] as const)
+    assert.equal(await fileWithAddress(VIP, folderWith(t, { ...files, [path]: text })), path);
+});
+
 test("removing a group keeps every other line of the agent's file", () => {
   const shop =
     "  shop: # ours\n    ports: {\n      tcp: [80]\n    }\n\n# old\n    services:\n    - a.service\n";
