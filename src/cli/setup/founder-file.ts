@@ -73,7 +73,9 @@ async function update(
     const site = written.sites.some(({ id }) => id === one.site) ? one.site : null;
     yaml.setIn(["witnesses", one.id], entryOf({ ...one, site }));
   }
-  const updated = yaml.toString({ lineWidth: 0 });
+  // A tool that wrote JSON may read it again.
+  const isJson = /^\s*\{\s*"/.test(text);
+  const updated = isJson ? `${JSON.stringify(yaml, null, 2)}\n` : yaml.toString({ lineWidth: 0 });
   if (parseConfig(updated, file, "start").kind === "refused") return false;
   await rewriteFile(await realpath(file), updated);
   return true;
