@@ -19,7 +19,9 @@ interface Told {
 
 export function watchProcesses(hosts: Hosts): void {
   const runs = new Map<Host, Told>();
+  const { onStep } = hosts;
   hosts.onStep = (host, input, effects) => {
+    onStep(host, input, effects);
     if (input.kind === "restored") runs.delete(host);
     // The first run of each agent started before this check was attached.
     const told: Told = runs.get(host) ?? {

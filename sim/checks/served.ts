@@ -6,7 +6,8 @@
  * - A witness *knows* of an outage while the site's agents report to it, or while it has a leader and a majority's
  *   probes of the site fail. After 15 s of the first, or 25 s of either, it says "not served". After 35 s in which it
  *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
- *   A group that has never started has no outage.
+ *   A group that has never started has no outage. Without a leader, a witness does not know of one while another site
+ *   serves for a plan that it last saw running.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
  *   fails, its own client check does, or a majority loses the site.
  * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
@@ -79,6 +80,8 @@ export class ServedCheck {
   readonly #paged = new Set<string>();
   /** The groups that have served the client, or have finished a plan. */
   readonly #started = new Set<string>();
+  /** By id: the groups whose gate or database refused the client at its last visit. */
+  readonly #refusing = new Map<string, GroupConfig>();
   #visitedAtMs = 0;
 
   constructor(world: World, hosts: Hosts) {
@@ -89,6 +92,13 @@ export class ServedCheck {
       onEffect: (process, effect) => this.#onEffect(process, effect),
       onResume: (process) => this.#listenerOf(process).groups.clear(),
     });
+    const { onStep } = hosts;
+    hosts.onStep = (host, input, effects) => {
+      onStep(host, input, effects);
+      // A gate may open and shut between two visits, and its agent rightly reports that it was open.
+      const hasOpened = (group: GroupConfig): boolean => !isWatched(group, visit(world, hosts, group));
+      if ([...this.#refusing.values()].some(hasOpened)) this.#visitAll();
+    };
   }
 
   #listenerOf(process: Process): Listener {
@@ -101,10 +111,15 @@ export class ServedCheck {
 
   #onInput(process: Process, input: Input): void {
     this.#listenerOf(process).senses.onInput(input);
+    const isDue = this.#world.agenda.nowMs - this.#visitedAtMs >= EVERY_MS.visit;
+    if (input.kind === "tick" && isDue) this.#visitAll();
+  }
+
+  #visitAll(): void {
     const { agenda, processes } = this.#world;
     const gapMs = agenda.nowMs - this.#visitedAtMs;
-    if (input.kind !== "tick" || gapMs < EVERY_MS.visit) return;
     this.#visitedAtMs = agenda.nowMs;
+    this.#refusing.clear();
     const running = processes.filter((one) => one.witness?.config != null && !one.paused);
     const rate = Math.min(1, ...running.map(({ clock }) => clock.rate));
     const listeners = running.map((one) => this.#listenerOf(one));
@@ -130,10 +145,15 @@ export class ServedCheck {
 
     if (result === "served" || (state.plan !== null && state.plan.status !== "running"))
       this.#started.add(group.id);
+    if (isWatched(group, seen)) this.#refusing.set(group.id, group);
     const isRefused = site !== null && isWatched(group, seen) && !this.#isMisled(senses, group, site);
     past.refusedMs = counted(past.refusedMs, isRefused);
     const isOutage = result !== "served" && this.#started.has(group.id);
-    const isAtPrimary = site !== null && isOutage && (state.routed?.site ?? site) === site;
+    const isAtPrimary =
+      site !== null &&
+      isOutage &&
+      (state.routed?.site ?? site) === site &&
+      !this.#mayHaveMoved(senses, state, site);
     const isReported = isAtPrimary && isRefused && hearsAgents(senses, group, site);
     const isSeen = isAtPrimary && isSeenDown(senses, all, group, site);
     past.reportedMs = counted(past.reportedMs, isReported);
@@ -207,6 +227,12 @@ export class ServedCheck {
     const { id, witness } = senses.process;
     const routed = witness?.state.groups[group.id]?.routed?.site ?? site;
     return this.#world.network.isClogged(`site ${site}`, id) || (routed !== site && !senses.readsName(group));
+  }
+
+  /** Without a leader, a plan that is stuck looks like one that a majority elsewhere has finished. */
+  #mayHaveMoved(senses: Senses, { id, plan }: GroupState, site: SiteId): boolean {
+    if (plan?.status !== "running" || senses.hasLeader) return false;
+    return this.#hosts.open(id).some((other) => other !== site);
   }
 
   #quietMs({ id, plan, mode, leave, ticket }: GroupState, { site }: Visit): number {
