@@ -184,6 +184,31 @@ scenario("a last witness doubts a name that was changed to a shut gate", (seed) 
   story.isUnknown("gate");
 });
 
+scenario("a last witness pages after a failover that could not move the name", (seed) => {
+  const scene = new Scene(seed, SHAPE).begin();
+  const { world } = scene;
+  const story = new Story(scene);
+  world.outside.edited.add("shop");
+  world.outside.set("shop/a/web", "refused");
+  scene.until("the failover fails", () => scene.group()?.plan?.status === "failed", LONG_OUTAGE_MS);
+  world.run(1000);
+  for (const id of ["w-b", "w-c"]) world.crash(world.process(id));
+  story.isPaged("gate");
+  scene.serves("b");
+});
+
+scenario("a last witness cannot tell whether a running failover has moved the name", (seed) => {
+  const scene = new Scene(seed, SHAPE).begin();
+  const { world } = scene;
+  const story = new Story(scene);
+  world.outside.refusesUpdates = true;
+  world.outside.set("shop/a/web", "refused");
+  scene.untilOpen("b", CALM_MS);
+  world.run(1000);
+  for (const id of ["w-b", "w-c"]) world.crash(world.process(id));
+  story.isUnknown("gate");
+});
+
 scenario("an outage right after the first pages again, although the first alarm was never ended", (seed) => {
   const scene = new Scene(seed, { ...SHAPE, failsafe: "off" }).begin();
   const { world } = scene;

@@ -85,4 +85,15 @@ export const SERVED: readonly Mutant[] = [
     "a name that was changed",
     witness("status/service-parts", "this.#preflights.faultsOf(state).some(isMisdirected)", "false"),
   ),
+  bug(
+    "NS11",
+    "without a leader, a site that serves has the traffic, although its plan has failed",
+    "S7 NotServedIsTold",
+    "could not move the name",
+    witness(
+      "status/service-parts",
+      "verdict === undefined && runningPlan(state) !== null",
+      "verdict === undefined",
+    ),
+  ),
 ];

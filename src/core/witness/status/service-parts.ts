@@ -184,7 +184,8 @@ export class ServiceParts {
 
   /** Another site that serves, while this witness's state may be too old to say where clients are sent. */
   #successor({ group, state, site, verdict }: Place): SiteId | undefined {
-    const knownEpoch = verdict === undefined ? 0 : state.lastEpoch;
+    // Without a leader, a running plan may have moved the traffic unnoticed. One that has ended needs a new epoch.
+    const knownEpoch = verdict === undefined && runningPlan(state) !== null ? 0 : state.lastEpoch;
     return group.sites.find(
       (other) =>
         other.site !== site &&
