@@ -267,7 +267,9 @@ export class ClientStatuses {
       return isStuck || (failure?.part === "gate" && this.parts.wasServed(group)) ? undefined : "start";
     }
     const isMoving = plan?.status === "running" || plan?.status === "rolled_back";
-    if (isMoving && plan.kind !== "failover") {
+    // A move does not excuse an outage that came first, even if the log lacks it.
+    const isOutage = failure !== undefined && this.#timers.hasLasted(group.id, failure);
+    if (isMoving && plan.kind !== "failover" && !isOutage) {
       const failingMs = this.#timers.ageMs(group.id, moment.monoMs);
       // A rollback shares the allowance of the move that it undoes.
       const movingMs = plan.kind === "rollback" ? failingMs : this.#timers.planAgeMs(plan, moment);
