@@ -286,15 +286,19 @@ function hearsAgents(senses: Senses, group: GroupConfig, site: SiteId): boolean 
   return agentsAt(group, site).length > 0 && senses.hearsAll(group, site);
 }
 
-/** A majority that has a leader fails the same check of the site, and no `client` check contradicts it. */
+/**
+ * A majority that has a leader fails the same check of the site, and no `client` check contradicts it. A check that
+ * has not passed since it was configured shows nothing, because it may be mistyped.
+ */
 function isSeenDown(own: Senses, all: readonly Listener[], group: GroupConfig, site: SiteId): boolean {
   const joined = all.map(({ senses }) => senses).filter(({ hasLeader }) => hasLeader);
   if (!own.hasLeader || (group.client !== undefined && !joined.every((one) => one.failsClientCheck(group))))
     return false;
   const needed = majority(own.process.witness?.config ?? own.process.config);
-  return neededAt(group, site).some(
-    ({ id }) => joined.filter((one) => one.seesDown(targetKey(group.id, site, id))).length >= needed,
-  );
+  const unproven = own.process.witness?.state.groups[group.id]?.newChecks ?? [];
+  return neededAt(group, site)
+    .map(({ id }) => targetKey(group.id, site, id))
+    .some((key) => !unproven.includes(key) && joined.filter((one) => one.seesDown(key)).length >= needed);
 }
 
 function wordOf({ witness }: Process, group: string): ClientStatus | undefined {
