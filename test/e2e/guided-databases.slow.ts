@@ -21,11 +21,15 @@ function answering(host: Machine, line: string, ...answers: string[]): Terminal 
   return host.type(line, (prompt) => (prompt === "> " ? (answers.shift() ?? "\x04") : undefined));
 }
 
+/** Redis's drop-in does nothing until the database is managed, which the test shows with a restart and a write. */
+const DORMANT_DROP_IN = /\n# \S+\/zz-pointsman-.*\n#.*\n\[Service\]\nExecStartPre=.*\/managed-shop".*\n/;
+
 /** Its process, its unit, its configuration and what it says of itself. */
-function stateOf(host: Machine, { unit, data, state }: LabDatabase): Promise<string> {
+async function stateOf(host: Machine, { unit, data, state }: LabDatabase): Promise<string> {
   const folders = "/etc/postgresql /etc/mysql /etc/shop /etc/redis /etc/valkey";
-  return host.run(`systemctl show -p MainPID ${unit}; systemctl cat ${unit}; ls -A ${data}
+  const text = await host.run(`systemctl show -p MainPID ${unit}; systemctl cat ${unit}; ls -A ${data}
     find ${folders} ${data}/*.conf -type f -exec md5sum {} + 2>/dev/null | sort; ${state}`);
+  return text.replace(DORMANT_DROP_IN, "");
 }
 
 for (const [name, database] of Object.entries(LAB_DATABASES)) {
