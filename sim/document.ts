@@ -48,6 +48,8 @@ export interface ClusterShape {
   readonly failsafe?: "always" | "off";
   /** The groups have a `powerOff` hook. */
   readonly powerOff?: boolean;
+  /** The agents drain requests; with `only`, the groups have no `drain` hooks. */
+  readonly requests?: "only" | "with_hooks";
   /** The groups' `stop`; the agents then have services. */
   readonly stopMs?: number;
   /** The first group has a database, with this `data.loss` in bytes. */
@@ -71,6 +73,9 @@ export interface ClusterShape {
   /** The gates let the witnesses through, and with them the client check. */
   readonly allowsWitnesses?: boolean;
 }
+
+/** The groups' `fence.agent.requests`. */
+const REQUESTS_MS = 600;
 
 export const SMALL_CLUSTER: ClusterShape = {
   witnesses: 3,
@@ -204,6 +209,8 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
   const hook = { command: ["/bin/true"], timeoutMs: 1000 };
   const agentHookMs = shape.fence && shape.anyAgent !== true ? 1000 : null;
   const services = shape.stopMs === undefined ? {} : { promoteMs: 3000, stopMs: shape.stopMs };
+  const hasDrainHooks = shape.requests !== "only" || agents === 0;
+  const requests = shape.requests && { requestsMs: REQUESTS_MS, ...(!hasDrainHooks && { drainMs: null }) };
   const loss = at === 0 ? shape.dataLoss : undefined;
   const dataSteps = loss === undefined ? {} : { drainMs: 4000, promoteMs: 4000 };
   return {
@@ -232,7 +239,14 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
           },
     fence:
       agents > 0
-        ? { kind: "agent", drainMs: agentHookMs, promoteMs: agentHookMs, ...services, ...dataSteps }
+        ? {
+            kind: "agent",
+            drainMs: agentHookMs,
+            promoteMs: agentHookMs,
+            ...services,
+            ...requests,
+            ...dataSteps,
+          }
         : shape.fence
           ? { kind: "exec", hook }
           : { kind: "none" },
@@ -247,7 +261,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
         }),
     ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),
     ...(shape.powerOff === true ? { powerOff: hook } : {}),
-    drain: hook,
+    drain: hasDrainHooks ? hook : null,
     promote: hook,
     route: [
       {

@@ -52,6 +52,7 @@ const CLUSTER: Shape = {
   groups: whole(1, 1000),
   // Older plans lack the newer options.
   fence: optional(isFlag),
+  requests: optional(oneOf("only", "with_hooks")),
   failbackMs: optional((value) => value === null || isTime(value)),
   onFailure: optional(oneOf("next", "wait")),
   approve: optional(isFlag),

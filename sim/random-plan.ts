@@ -15,7 +15,7 @@ import { type Ailment, CHORE_AILMENTS, WRITE_AILMENTS } from "./hosts/database.j
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
-  return withClients(drawAnyPlan(seed));
+  return withRequests(withClients(drawAnyPlan(seed)));
 }
 
 function drawAnyPlan(seed: number): Plan {
@@ -29,7 +29,7 @@ export function drawPlanOf(
   seed: number,
   only: { readonly hostile: boolean; readonly data?: boolean; readonly year?: boolean },
 ): Plan {
-  if (only.year === true) return withClients(drawYearPlan(seed));
+  if (only.year === true) return withRequests(withClients(drawYearPlan(seed)));
   if (only.hostile) return withClients(drawHostilePlan(seed));
   const dice = new Dice(seed, "borrowed plan");
   let plan = drawPlan(seed);
@@ -47,6 +47,13 @@ function withClients(plan: Plan): Plan {
   if (!dice.chance(plan.cluster.agents ? 0.5 : 0.1)) return plan;
   const check = dice.chance(0.7) && { client: true, allowsWitnesses: dice.chance(0.8) };
   return { ...plan, cluster: { ...plan.cluster, notify: true, ...check }, longOutage: true };
+}
+
+/** Half of the clusters with agents drain requests. No release can read that setting. */
+function withRequests(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "requests");
+  if (!plan.cluster.agents || plan.firstRelease === true || !dice.chance(0.5)) return plan;
+  return { ...plan, cluster: { ...plan.cluster, requests: dice.pick(["only", "with_hooks"] as const) } };
 }
 
 /** In many small clusters with agents the first group has a database. Often little else goes wrong. */

@@ -22,6 +22,7 @@ import { watchData } from "./checks/data.js";
 import { watchRestarts } from "./checks/data-restarts.js";
 import { watchResumes } from "./checks/data-resumes.js";
 import { watchDecisions } from "./checks/decisions.js";
+import { watchDrains } from "./checks/drains.js";
 import { watchDurability } from "./checks/durability.js";
 import { watchElections } from "./checks/elections.js";
 import { watchEpochs } from "./checks/epochs.js";
@@ -290,6 +291,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchData(world, hosts);
   watchResumes(world, hosts);
   watchRestarts(world, hosts);
+  watchDrains(world, hosts);
   const checkSetAside = watchSetAside(world, hosts);
   const gaps = new GapCheck(world, hosts);
   new Orders(world);

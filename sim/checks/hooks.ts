@@ -28,7 +28,7 @@ export function watchHooks(world: World): void {
           );
         if (plan.status !== "done") continue;
         checked.set(id, plan.epoch);
-        for (const step of wantedOf(plan))
+        for (const step of wantedOf(plan).filter((one) => one !== "drain" || group.drain !== null))
           if (!has(step))
             throw new Violation(
               "S6 DoneIsDone",
@@ -39,7 +39,7 @@ export function watchHooks(world: World): void {
   });
 }
 
-/** The steps of this plan for which every simulated group has a command. */
+/** The steps of this plan for which a simulated group may have a command. */
 function wantedOf({ kind, from, leavesDownSite, steps }: Plan): readonly StepName[] {
   if (kind === "rollback") return [];
   const isPlanned = kind === "switchover" || kind === "failback";

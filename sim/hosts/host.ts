@@ -603,10 +603,13 @@ export class Host {
         return this.#around.report(this, this.isOlder ? olderReport(effect.report) : effect.report);
       case "send":
         return this.#around.send(this, effect.message);
+      case "hold_back":
+        return this.gates.get(effect.group)?.holdBack(effect.forMs, agenda.nowMs);
+      case "await_requests":
       case "hook": {
         this.#around.changed(this, effect);
         const outcome = { kind: "done", code: "ok", message: "done", retriable: false, detail: "" } as const;
-        return agenda.in(this.#dice.between(1, 40), () =>
+        return agenda.in(this.#dice.between(1, effect.kind === "hook" ? 40 : effect.limitMs), () =>
           this.#when(() => this.#input(incarnation, { kind: "hooked", run: effect.run, outcome })),
         );
       }

@@ -27,6 +27,9 @@ export class KernelGate {
   /** The group has left Pointsman, and this host serves it without a lease. */
   isFreed = false;
 
+  /** The latest unbroken time in which new connections are held back, on the machine's monotonic clock. */
+  #heldBack = { sinceMs: 0, untilMs: 0 };
+
   constructor(clock: MachineClock, dice: Dice) {
     this.#clock = clock;
     this.#dice = dice;
@@ -50,6 +53,17 @@ export class KernelGate {
     this.#slots = [shut(), shut()];
     this.isBypassed = false;
     this.isFreed = false;
+  }
+
+  holdBack(forMs: number, nowMs: number): void {
+    const monoMs = this.#clock.monoMs(nowMs);
+    const { sinceMs, untilMs } = this.#heldBack;
+    this.#heldBack = { sinceMs: monoMs < untilMs ? sinceMs : monoMs, untilMs: monoMs + forMs };
+  }
+
+  /** Whether new connections have been held back all the time from then, on the machine's monotonic clock, until now. */
+  holdsBackSince(monoMs: number, nowMs: number): boolean {
+    return this.#heldBack.sinceMs <= monoMs && this.#clock.monoMs(nowMs) < this.#heldBack.untilMs;
   }
 
   /** Both clocks of a machine share one oscillator, so they have the same drift. */

@@ -16,7 +16,10 @@ export function olderReport({
 }
 
 export function olderReply(reply: AgentReply): AgentReply {
-  return { ...reply, groups: reply.groups.map(({ floor: _, panel: __, ...group }) => group) };
+  return {
+    ...reply,
+    groups: reply.groups.map(({ floor: _, panel: __, requestsMs: ___, ...group }) => group),
+  };
 }
 
 export function olderMessage(message: PeerMessage): PeerMessage {

@@ -9,7 +9,7 @@
 
 import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
-import { withWitnesses } from "../config/agent-witnesses.js";
+import { withWitnesses, witnessHosts } from "../config/agent-witnesses.js";
 import { commandsOfAgent } from "../config/commands.js";
 import { Agent } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
@@ -122,6 +122,7 @@ export async function startAgent(
   const host = new LinuxHost(current, (group, error) =>
     log.warn({ code: error.code, ...(group === null ? {} : { group }) }, error.message),
   );
+  host.witnesses = witnessHosts((members ?? config).witnesses);
   let release = relieve === undefined ? await claimName(`${cluster}/${agent}`) : null;
   let isHostTaken = false;
   let links: Links | null = null;
@@ -276,6 +277,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     );
   links.attach({
     onMembers: (members) => {
+      host.witnesses = witnessHosts(members.witnesses);
       host.updateAllowed(withWitnesses(groups, members.witnesses)).catch(onFailed);
       saving = saving.then(() => saveMembers(config, members)).catch(onFailed);
     },

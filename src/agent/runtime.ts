@@ -20,7 +20,10 @@ import type { Departures } from "./leave/departures.js";
 
 /** What the effects need from the environment. */
 export interface AgentWorld {
-  readonly host: Pick<Host, "arm" | "open" | "close" | "bypass" | "runServices" | "hook">;
+  readonly host: Pick<
+    Host,
+    "arm" | "open" | "close" | "bypass" | "holdBack" | "awaitRequests" | "runServices" | "hook"
+  >;
   readonly databases?: ReadonlyMap<string, Pick<HostedDatabase, "run" | "setDeadline">>;
   readonly departures?: Pick<Departures, "release" | "finish">;
   /** Rejects when the disk fails: then it is tried again. */
@@ -139,6 +142,14 @@ export class AgentRuntime {
         return this.#carryOut(effect.op, world.host.close(effect));
       case "bypass":
         return this.#carryOut(effect.op, world.host.bypass(effect));
+      case "hold_back":
+        return world.host.holdBack(effect);
+      case "await_requests":
+        return this.#track(effect.run, "hook", async (signal) => ({
+          kind: "hooked",
+          run: effect.run,
+          outcome: await world.host.awaitRequests(effect, signal),
+        }));
       case "deadline":
         return void world.host.runServices(effect);
       case "start":

@@ -176,9 +176,20 @@ function buildFence(fence: GroupSection["fence"]): FenceConfig {
   if (fence === "agent") return { kind: "agent", drainMs: null, promoteMs: null };
   const { exec, rehearse, timeout, agent } = fence;
   if (exec !== undefined) return { kind: "exec", hook: buildHook({ exec, rehearse, timeout }) };
-  const { drain: drainMs = null, promote: promoteMs = null, stop: stopMs } = agent ?? {};
-  if (stopMs === undefined) return { kind: "agent", drainMs, promoteMs };
-  return { kind: "agent", drainMs, promoteMs: promoteMs ?? DEFAULTS.agent.servicesStartMs, stopMs };
+  const {
+    drain: drainMs = null,
+    promote: promoteMs = null,
+    stop: stopMs,
+    requests: requestsMs,
+  } = agent ?? {};
+  const plain = {
+    kind: "agent",
+    drainMs,
+    promoteMs,
+    ...(requestsMs !== undefined && { requestsMs }),
+  } as const;
+  if (stopMs === undefined) return plain;
+  return { ...plain, promoteMs: promoteMs ?? DEFAULTS.agent.servicesStartMs, stopMs };
 }
 
 /** The agents always drain and promote a database, and either may wait for the standby to apply its log. */

@@ -1,6 +1,7 @@
 /** What an agent's file says about its host: the addresses, ports, routes and hooks of each group. */
 import type { HookOrder } from "../core/agent/contract.js";
 import type { WatchRule } from "../core/agent/watches.js";
+import { splitHostPort } from "../io/net/host-port.js";
 import type { DatabaseConfig } from "../kinds/databases/drivers.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
 
@@ -87,6 +88,14 @@ export interface GroupResources {
 /** The addresses that the agent itself adds and announces. The gate guards all of the group's. */
 export function ownAddresses({ addresses, keepalived }: GroupResources): readonly VirtualAddress[] {
   return keepalived === undefined ? addresses : [];
+}
+
+/** The ports of the group's database, at any site. */
+export function databasePorts({ database }: GroupResources): number[] {
+  return Object.values<string | readonly string[]>(database?.hosts ?? {})
+    .flat()
+    .map((address) => splitHostPort(address))
+    .flatMap((address) => (typeof address === "string" ? [] : (address.port ?? [])));
 }
 
 export interface HostConfig {

@@ -55,6 +55,10 @@ export const fenceSchema = shortOr(
       ...hookOptions,
       agent: optional(
         z.strictObject({
+          requests: optional(
+            timeLimit,
+            "How long a [planned move](guides/planned-moves.md) waits for running requests, while the agents hold back new connections. The guided setup writes `2s`. Without it, the gate shuts on them.",
+          ),
           drain: optional(timeLimit, "How long a switch waits for the agents' `drain` hooks."),
           promote: optional(
             timeLimit,
@@ -65,7 +69,7 @@ export const fenceSchema = shortOr(
             "How long the agents' [services](guides/services.md) may outlast the lease. A failover from a silent site takes this much longer.",
           ),
         }),
-        "The long form of `fence: agent`, for agents with hooks or services.",
+        "The long form of `fence: agent`, for agents with hooks or services, or that drain requests.",
       ),
     })
     .superRefine(exactlyOne(["exec", "agent"]), always)

@@ -211,6 +211,8 @@ test("a handover cancels a long rejoin, and waits for its end", options, async (
         open: obey,
         close: obey,
         bypass: async () => null,
+        holdBack: () => {},
+        awaitRequests: async () => done(""),
         runServices: obey,
         hook: async () => done(""),
       },

@@ -28,6 +28,8 @@ function stage(
         open: ({ epoch: at }) => done(`open ${at}`),
         close: () => done("close"),
         bypass: async () => null,
+        holdBack: () => {},
+        awaitRequests: () => new Promise(() => {}),
         hook,
       },
       persist: async (memory) => {

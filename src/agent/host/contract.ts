@@ -72,6 +72,10 @@ export interface Host {
    * Null as soon as nothing passes any more; failed cleanup behind the gate is reported as a problem, not a failure.
    */
   close(order: Order<"close">): Promise<string | null>;
+  /** A failure is only reported as a problem, because the move continues without it. */
+  holdBack(order: Order<"hold_back">): void;
+  /** Never rejects, and never fails: what is left after the limit is reset when the gate shuts. */
+  awaitRequests(order: Order<"await_requests">, signal: AbortSignal): Promise<StepOutcome>;
   /** Null, or what went wrong. */
   bypass(order: Order<"bypass">): Promise<string | null>;
   /** Moves the deadline of a group's services, or starts or stops them. Null, or what went wrong. */

@@ -21,7 +21,7 @@ import { isIPv6 } from "node:net";
 import type { GroupResources, PortFence } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { ipv6Hex } from "../../core/base/ipv6.js";
-import { nftAddress } from "./nft-address.js";
+import { nftAddress, nftNetwork } from "./nft-address.js";
 
 /** What this kernel's nftables can do; the gate leaves out what it cannot. */
 export interface GateFeatures {
@@ -80,6 +80,8 @@ interface GateChain {
 type Local = (address: "daddr" | "saddr") => string;
 
 const DROP: readonly string[] = ["drop"];
+/** A reset carries nothing, and has to get out through a shut gate, or its client hangs. */
+const RESETS_PASS = "tcp flags & rst == rst return";
 /** Protocols that a family sees: the elements of its timers. */
 const PROTOCOLS: Readonly<Record<GateFamily, readonly string[]>> = {
   inet: ["ip", "ip6"],
@@ -241,7 +243,7 @@ export class GateRules {
       ...this.groups.flatMap(({ group, ports }) => (ports === null ? [] : portChains(group, ports))),
       // Before NAT, which containers use to publish ports; and after it on the way out.
       chain("arrive", "type filter hook prerouting priority -300", arrive),
-      chain("leave", "type filter hook postrouting priority 300", leave),
+      chain("leave", "type filter hook postrouting priority 300", [RESETS_PASS, ...leave]),
       ...(cut.length === 0 ? [] : [chain("answer", "type filter hook output priority -300", cut)]),
       "}",
     ];
@@ -393,14 +395,9 @@ function portChains(group: string, { allow, witnesses = [], refuse }: PortFence)
   const passing = (way: "saddr" | "daddr", device: string): string[] =>
     [
       `${device} "lo" return`,
-      ...[...allow, ...witnesses].map((network) => {
-        const [address = "", prefix] = network.split("/");
-        const written = prefix === undefined ? nftAddress(address) : `${nftAddress(address)}/${prefix}`;
-        return `${isIPv6(address) ? "ip6" : "ip"} ${way} ${written} return`;
-      }),
+      ...[...allow, ...witnesses].map((network) => `${nftNetwork(way, network)} return`),
     ].map((rule) => `    ${rule}`);
-  // A reset has to get out, and carries nothing.
-  const reset = refuse === "reset" ? ["    tcp flags & rst == rst return"] : [];
+  const reset = refuse === "reset" ? [`    ${RESETS_PASS}`] : [];
   const out = (name: string, end: string): string =>
     [`  chain ${name} {`, ...passing("daddr", "oifname"), ...reset, `    jump ${end}`, "  }"].join("\n");
   return [

@@ -23,6 +23,7 @@ import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { type AdoptedGate, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
 import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
+import { holdBack, type Spared } from "./drain-rules.js";
 import { askNft, gateFeatures, refusedHost, tryRules } from "./gate-features.js";
 import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
 import {
@@ -194,6 +195,14 @@ export class Gate {
       await this.#change(this.#installed().bypass(new Set([group])));
       this.#bypassed.add(group);
     });
+  }
+
+  /** Holds back the group's new connections for that long; 0 ends that. It opens and shuts nothing. */
+  holdBack(group: GroupResources, spared: Spared, forMs: number): Promise<void> {
+    return this.#changeGroup((rules) => ({
+      commands: holdBack(rules, group, spared, forMs),
+      done: () => {},
+    }));
   }
 
   /** Changes which sources always pass, without opening or shutting a gate. */

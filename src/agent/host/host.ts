@@ -2,10 +2,11 @@
  * Carries out what the agent's core (core/agent) asks of its host, with the tools of Linux.
  */
 
-import { type HostConfig, ownAddresses } from "../../config/host-config.js";
+import { databasePorts, type HostConfig, ownAddresses } from "../../config/host-config.js";
 import type { HookOrder } from "../../core/agent/contract.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
+import { done } from "../../io/outcome.js";
 import { removeLeftovers } from "./addresses.js";
 import { BirdRoute } from "./bird.js";
 import type { Host, HostHandover, HostStart, OnProblem } from "./contract.js";
@@ -29,6 +30,8 @@ export class LinuxHost implements Host {
   onGateLost: () => void = () => undefined;
   /** An address that somebody else had added belongs to its group's lease now. */
   onAddressTaken: () => void = () => undefined;
+  /** The witnesses' IP addresses, whose connections are never held back. */
+  witnesses: readonly string[] = [];
   readonly #config: HostConfig;
   readonly #onProblem: OnProblem;
   readonly #gate: Gate;
@@ -64,6 +67,7 @@ export class LinuxHost implements Host {
         new HostedGroup(group, {
           gate: this.#gate,
           virtual,
+          spared: () => ({ peers: this.witnesses, ports: [...new Set(groups.flatMap(databasePorts))] }),
           onProblem: (error) => onProblem(group.group, error),
           onTakenOver: () => this.onAddressTaken(),
         }),
@@ -130,8 +134,19 @@ export class LinuxHost implements Host {
     return this.#carryOut(group, (work) => work.open(slot, epoch, fresh));
   }
 
-  close({ group }: Parameters<Host["close"]>[0]): Promise<string | null> {
-    return this.#carryOut(group, (work) => work.close());
+  close({ group, isFinal }: Parameters<Host["close"]>[0]): Promise<string | null> {
+    return this.#carryOut(group, (work) => work.close(isFinal));
+  }
+
+  holdBack({ group, forMs }: Parameters<Host["holdBack"]>[0]): void {
+    void this.#groups.get(group)?.holdBack(forMs);
+  }
+
+  async awaitRequests(
+    { group, limitMs }: Parameters<Host["awaitRequests"]>[0],
+    signal: AbortSignal,
+  ): Promise<StepOutcome> {
+    return done((await this.#groups.get(group)?.awaitRequests(limitMs, signal)) ?? "");
   }
 
   bypass({ group }: Parameters<Host["bypass"]>[0]): Promise<string | null> {

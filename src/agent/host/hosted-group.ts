@@ -17,6 +17,8 @@ import { Addresses } from "./addresses.js";
 import { Announcer } from "./announcer.js";
 import { type Enqueue, oneAtATime } from "./batches.js";
 import { BirdRoute } from "./bird.js";
+import { awaitConnections, resetConnections } from "./connections.js";
+import type { Spared } from "./drain-rules.js";
 import { ExabgpRoute } from "./exabgp.js";
 import type { Gate } from "./gate.js";
 import { HostError } from "./host-error.js";
@@ -35,6 +37,8 @@ export interface GroupHost {
   readonly gate: Gate;
   /** The addresses of all groups. */
   readonly virtual: readonly VirtualAddress[];
+  /** The witnesses, and the ports of the host's databases. */
+  readonly spared: () => Spared;
   readonly onProblem: (error: HostError) => void;
   readonly onTakenOver: () => void;
 }
@@ -179,8 +183,26 @@ export class HostedGroup {
     });
   }
 
-  /** Resolves when nothing passes any more; the next operation waits for the cleanup. */
-  close(): Promise<void> {
+  holdBack(forMs: number): Promise<void> {
+    return this.#enqueue(() => this.#try(() => this.#gate.holdBack(this.#group, this.#spared, forMs)));
+  }
+
+  /** Call after `holdBack`. Says how the wait ended, and never rejects. */
+  async awaitRequests(limitMs: number, signal: AbortSignal): Promise<string> {
+    await this.#enqueue(async () => {});
+    return awaitConnections(this.#group, this.#spared, limitMs, signal);
+  }
+
+  get #spared(): Spared {
+    const { peers, ports } = this.#host.spared();
+    return { peers: [...peers, ...(this.#group.ports?.allow ?? [])], ports };
+  }
+
+  /**
+   * Resolves when nothing passes any more; the next operation waits for the cleanup. `isFinal`: the connections can
+   * never continue.
+   */
+  close(isFinal = false): Promise<void> {
     const shut = this.#enqueue(async () => {
       this.#isServing = false;
       this.#announcer.stop();
@@ -189,7 +211,9 @@ export class HostedGroup {
       this.#answerByMs = Number.POSITIVE_INFINITY;
     });
     // The report that the gate is shut goes first.
-    void this.#enqueue(() => new Promise<void>((resolve) => setImmediate(() => resolve(this.#release()))));
+    void this.#enqueue(
+      () => new Promise<void>((resolve) => setImmediate(() => resolve(this.#release(isFinal)))),
+    );
     return shut;
   }
 
@@ -264,8 +288,11 @@ export class HostedGroup {
   }
 
   /** Addresses and routes. Never rejects. */
-  async #release(): Promise<void> {
-    await Promise.all([this.#try(() => this.#addresses.release()), ...this.#withdraw()]);
+  async #release(isFinal: boolean): Promise<void> {
+    const withdrawn = this.#withdraw();
+    // The kernel sends no reset from an address that is gone.
+    if (isFinal) await this.#try(() => resetConnections(this.#group));
+    await Promise.all([this.#try(() => this.#addresses.release()), ...withdrawn]);
   }
 
   /** Reports each error once while it lasts: a lease is renewed several times a second. */

@@ -9,7 +9,7 @@ import { batches, type Waiting } from "./batches.js";
 import { KeptProcess, type KeptProgram, type ProcessLost } from "./kept-process.js";
 import { isNotStarted, noTool, type Tool, toolFailed } from "./tools.js";
 
-export type ToolCommand = readonly [Tool, ...string[]];
+export type ToolCommand = readonly [Tool | "ss", ...string[]];
 
 export interface Launched {
   readonly exitCode: number;

@@ -46,11 +46,11 @@ export function isNotStarted(status: number): boolean {
 }
 
 /** `said`: an error code, or the message of a shell, whose line number is left out because it varies. */
-export function noTool(tool: Tool, said: string): HostError {
+export function noTool(tool: Tool | "ss", said: string): HostError {
   const why = firstLine(said).replace(/^.*?\d+: (?:exec: )?/, "");
   return new HostError(
     "hands_no_tool",
-    `${tool} could not be started (${why}): install the package ${TOOL_PACKAGES[tool]}, and make sure that PATH has its directory`,
+    `${tool} could not be started (${why}): install the package ${TOOL_PACKAGES[tool === "ss" ? "ip" : tool]}, and make sure that PATH has its directory`,
   );
 }
 
@@ -60,4 +60,11 @@ export function toolFailed(command: readonly string[], what: string, cause?: unk
     `${what}: to see why, run \`${command.join(" ")}\` by hand`,
     cause,
   );
+}
+
+/** Null unless the output is complete. A timeout rejects, so that a busy moment changes no finding. */
+export async function outputOf(tool: "ss" | "nft", args: readonly string[]): Promise<string | null> {
+  const { exitCode, timedOut, outputCut, stdout } = await tryTool(tool, args);
+  if (timedOut) throw toolFailed([tool, ...args], `${tool} did not end in time`);
+  return exitCode === 0 && !outputCut ? stdout : null;
 }

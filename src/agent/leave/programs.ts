@@ -8,8 +8,7 @@
  * That nothing listens on a port proves nothing, since its program may be starting. Such a port stays shut.
  */
 import { withWitnesses } from "../../config/agent-witnesses.js";
-import type { GroupResources, PortFence } from "../../config/host-config.js";
-import { splitHostPort } from "../../io/net/host-port.js";
+import { databasePorts, type GroupResources, type PortFence } from "../../config/host-config.js";
 import { otherStarters, property, shutDown, withTriggers } from "./boot-links.js";
 import type { LeavePlan, Leaving } from "./contract.js";
 import { findListeners, type Listener } from "./listeners.js";
@@ -162,11 +161,4 @@ function isDatabase(listener: Listener, resources: GroupResources): boolean {
     (listener.unit !== null && [unit, `${unit}.service`].includes(listener.unit)) ||
     databasePorts(resources).includes(listener.port)
   );
-}
-
-function databasePorts({ database }: GroupResources): number[] {
-  return Object.values<string | readonly string[]>(database?.hosts ?? {})
-    .flat()
-    .map((address) => splitHostPort(address))
-    .flatMap((address) => (typeof address === "string" ? [] : (address.port ?? [])));
 }

@@ -9,9 +9,10 @@ import type { GroupPorts } from "../../config/endpoints.js";
 import type { GroupResources, HostConfig } from "../../config/host-config.js";
 import { dial } from "../../io/net/dial.js";
 import type { GroupFault } from "../host/preflight-checks.js";
+import { readRedirections } from "../host/redirections.js";
 import { type Candidate, candidatesOf } from "./candidates.js";
 import { faultsOf, uncheckedCautions } from "./faults.js";
-import { boundSockets, type Destination, isMissed, keyOf, readRedirections } from "./sockets.js";
+import { boundSockets, type Destination, isMissed, keyOf } from "./sockets.js";
 
 /** Maximum number of connections to moving addresses per run. */
 const DIALS_MAX = 32;

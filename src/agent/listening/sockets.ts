@@ -1,12 +1,11 @@
 /**
- * What the kernel would do with a client's connection: which sockets listen, and which packets may be redirected.
+ * What the kernel would do with a client's connection: which sockets listen.
  *
  * It asks `ss`, because /proc/net hides whether an IPv6 wildcard also takes IPv4, and lists every connection.
  */
-import { readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { plain } from "../host/neighbours.js";
-import { toolFailed, tryTool } from "../host/tools.js";
+import { outputOf } from "../host/tools.js";
 
 export interface Port {
   readonly protocol: "tcp" | "udp";
@@ -58,36 +57,4 @@ export function isMissed(to: Destination, sockets: readonly BoundSocket[]): bool
   const accepting = ["*", isIPv6(to.address) ? "::" : "0.0.0.0", to.address].map(plain);
   const own = socketsAt(to, sockets);
   return own.length > 0 && !own.some(({ address }) => accepting.includes(plain(address)));
-}
-
-/** Returns a test of whether NAT or IPVS may send a destination's packets elsewhere. Rejects if `nft` is too slow. */
-export async function readRedirections(): Promise<(to: Destination) => boolean> {
-  const read = (name: string): Promise<string> => readFile(`/proc/net/${name}`, "utf8").catch(() => "");
-  const ruleset = await outputOf("nft", ["--terse", "list", "ruleset"]);
-  const legacyTables = (await read("ip_tables_names")) + (await read("ip6_tables_names"));
-  if (ruleset === null || /^nat$/m.test(legacyTables)) return () => true;
-  const virtualServices = await read("ip_vs");
-  return (to) => {
-    const hexPort = to.port.toString(16).padStart(4, "0");
-    const service = new RegExp(`^(FWM |${to.protocol} +\\S+:${hexPort} )`, "im");
-    return service.test(virtualServices) || mayRedirect(ruleset, to);
-  };
-}
-
-const REDIRECTING = /^.*(?:\sdnat\b.* to |\sredirect(?: to |$)|\stproxy |"(?:DNAT|REDIRECT|TPROXY)").*$/gm;
-
-/** A rule is ruled out only if it names another single address or port. */
-export function mayRedirect(ruleset: string, { address, port }: Destination): boolean {
-  return (ruleset.match(REDIRECTING) ?? []).some((rule) => {
-    const ruleAddress = /\bdaddr ([\da-f]+[.:][\da-f.:]+) /.exec(rule)?.[1] ?? address;
-    const rulePort = /\bdport (\d+) /.exec(rule)?.[1] ?? port;
-    return plain(ruleAddress) === plain(address) && Number(rulePort) === port;
-  });
-}
-
-/** Null unless the output is complete. A timeout rejects, so that a busy moment changes no finding. */
-async function outputOf(tool: "ss" | "nft", args: readonly string[]): Promise<string | null> {
-  const { exitCode, timedOut, outputCut, stdout } = await tryTool(tool, args);
-  if (timedOut) throw toolFailed([tool, ...args], `${tool} did not end in time`);
-  return exitCode === 0 && !outputCut ? stdout : null;
 }

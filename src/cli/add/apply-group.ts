@@ -4,6 +4,7 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { parseConfig } from "../../config/config.js";
 import { siteId } from "../../core/base/ids.js";
 import { findGroup, targetKey } from "../../core/model/config.js";
+import { REQUESTS_VERSION } from "../../core/model/log/log-version.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { DEFAULTS } from "../../schema/defaults.js";
 import { formatDuration } from "../../schema/values.js";
@@ -15,7 +16,7 @@ import { needsOf, renderNeeds } from "../config/needs.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { renderTrial } from "../render/config-change.js";
 import { toYaml } from "../setup/first-files.js";
-import { groupSection, PROBES } from "../setup/guided-file.js";
+import { agentFence, groupSection, PROBES } from "../setup/guided-file.js";
 import type { NewGroup } from "./ask-group.js";
 import { groupMoving, sharedPort } from "./neighbours.js";
 
@@ -36,6 +37,7 @@ export async function applyGroup(
   cli: Cli,
 ): Promise<void> {
   const { id, move } = group;
+  const { logVersion } = await client.members();
   const edited = await editedConfig(client, (yaml, config) => {
     // The questions took a while.
     const rival = findGroup(config, id) ?? groupMoving(config, move);
@@ -47,7 +49,7 @@ export async function applyGroup(
       );
     const groups = yaml.get("groups");
     if (isMap(groups)) groups.flow = false;
-    yaml.setIn(["groups", id], sectionOf(group, yaml.hasIn(["probes", "confirm"])));
+    yaml.setIn(["groups", id], sectionOf(group, yaml.hasIn(["probes", "confirm"]), logVersion));
   });
   const request = { ...edited, by, reason: `pointsman add ${move}`, allowInterruption: false };
   refuseSharedPort(request.document, id);
@@ -70,14 +72,14 @@ export async function applyGroup(
 }
 
 /** `hasConfirm`: the cluster has its own timing for all checks. */
-function sectionOf(group: NewGroup, hasConfirm: boolean): unknown {
+function sectionOf(group: NewGroup, hasConfirm: boolean, logVersion: number): unknown {
   const { agents, units } = group;
   const sites = group.sites.map((site) => ({
     ...site,
     target: { ...site.target, ...(!hasConfirm && PROBES) },
   }));
-  const withUnits = { agent: { stop: formatDuration(stopMsFor(units)) } };
-  const fence = agents === undefined ? "none" : units.length === 0 ? "agent" : withUnits;
+  const limits = units.length === 0 ? {} : { stop: formatDuration(stopMsFor(units)) };
+  const fence = agents === undefined ? "none" : agentFence(group, limits, logVersion >= REQUESTS_VERSION);
   const comment = `Added by \`pointsman add ${group.move}\`.`;
   return parseDocument(toYaml(comment, groupSection({ ...group, sites }, fence, agents))).contents;
 }

@@ -10,9 +10,11 @@ import {
   siteOfAgent,
 } from "../../core/model/agents/lease.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
+import { REQUESTS_VERSION } from "../../core/model/log/log-version.js";
 import type { Ticket } from "../../core/model/state.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
+import { agentFence } from "../setup/guided-file.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
 import { joinError } from "./codes.js";
 import { describeGuarded, guardedOf, type Wishes } from "./guarded.js";
@@ -244,12 +246,13 @@ async function listAgent(
   const hasRun =
     status.agents.some(({ agent }) => agent === site) || mayBeServing(ticketOf(status, id), site);
   const agents = [...(isImplied && !hasRun ? [] : agentsAt(group, site)), name];
+  const fence = agentFence(group, {}, (await client.members()).logVersion >= REQUESTS_VERSION);
   let before = "";
   const { document } = await editedConfig(client, (yaml) => {
     before = yaml.toString({ lineWidth: 0 });
     const path = ["groups", id, "sites", site];
     if (!isMap(yaml.getIn(path))) throw byHand;
-    if (group.fence.kind === "none") yaml.setIn(["groups", id, "fence"], "agent");
+    if (group.fence.kind === "none") yaml.setIn(["groups", id, "fence"], yaml.createNode(fence));
     const value = needsOneAgent(group, site) ? { any: agents } : agents;
     if (agents.join() !== site) yaml.setIn([...path, "agents"], yaml.createNode(value, { flow: true }));
   });

@@ -12,6 +12,9 @@ export const PORTS = { peer: 7400, admin: 7401, metrics: 7402, dashboard: 7403 }
 /** Outlasts the restart of a web server. */
 export const CONFIRM = "3s";
 
+/** Long enough for most web requests, and short enough that new clients only wait. */
+const REQUESTS = "2s";
+
 export const PROBES = { confirm: CONFIRM, timeout: formatDuration(CHECK_TIMEOUT_MS) } as const;
 
 /** Marks the probe as the guided setup's own. */
@@ -60,6 +63,17 @@ export function needsAgents({ route, data }: Service): boolean {
   return route === undefined || data !== undefined;
 }
 
+/** The group's `fence`, given the agents' other time limits. A database's clients are never held back. */
+export function agentFence(
+  { data }: Pick<Service, "data">,
+  limits: { readonly stop?: string },
+  canDrain = true,
+): string | object {
+  const hasRequests = canDrain && (data === undefined || limits.stop !== undefined);
+  const agent = { ...(hasRequests && { requests: REQUESTS }), ...limits };
+  return Object.keys(agent).length === 0 ? "agent" : { agent };
+}
+
 /** The group's section. `agents`: by site; without them, a site's agent has the site's name. */
 export function groupSection(
   { move, sites, client, probe, route, data }: Service,
@@ -96,7 +110,7 @@ export function guidedFile(setup: Setup): string {
         witnesses: { [witness]: { site, ...Object.fromEntries(addresses) } },
         sites: ids,
         probes: PROBES,
-        groups: { [cluster]: groupSection(setup, needsAgents(setup) ? "agent" : "none") },
+        groups: { [cluster]: groupSection(setup, needsAgents(setup) ? agentFence(setup, {}) : "none") },
       },
     ),
   );

@@ -28,6 +28,7 @@ import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, isUndecided, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Database } from "./database/database.js";
+import { Drain } from "./drain.js";
 import { Gaps } from "./gaps.js";
 import { Gate } from "./gate.js";
 import {
@@ -68,6 +69,7 @@ export interface AgentCoreOptions {
 /** A group whose ticket this host may hold. */
 interface HeldGroup extends FailsafeGroup {
   readonly gaps: Gaps;
+  readonly drain: Drain;
   readonly orders: Orders;
   readonly watches: Watches;
   readonly services: Services | undefined;
@@ -167,6 +169,7 @@ export class Agent {
       gate,
       gaps,
       promises,
+      drain: new Drain(id, this.#context),
       orders,
       watches,
       services,
@@ -210,6 +213,7 @@ export class Agent {
       case "persisted":
         return this.#onPersisted(input.write);
       case "hooked":
+        for (const { drain } of this.#groups) drain.onEnded(input.run, input.outcome);
         for (const { orders } of this.#groups)
           if (orders.onHooked(input.run, input.outcome)) this.#context.isReportDue = true;
         return;
@@ -282,6 +286,7 @@ export class Agent {
     this.#asleepMs = asleepMs;
     this.#monoMs = monoMs;
     for (const { services } of this.#groups) services?.onTick(monoMs, suspendedMs > SUSPEND_MAX_MS);
+    for (const { drain } of this.#groups) drain.onTick(monoMs);
     if (suspendedMs <= SUSPEND_MAX_MS) return;
     for (const { gaps } of this.#groups) gaps.onSlept();
     this.#closeAll(`the machine slept for ${Math.round(suspendedMs)} ms`);
@@ -341,7 +346,7 @@ export class Agent {
   }
 
   #onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
-    const { renewed: _, recordedGaps: _recorded, leave: _leave, orders, ...kept } = reply;
+    const { renewed: _, recordedGaps: _recorded, leave: _leave, requestsMs, orders, ...kept } = reply;
     group.gaps.onReply(reply);
     group.reply = kept;
     group.database?.onReply(kept, this.#monoMs);
@@ -371,6 +376,7 @@ export class Agent {
     if (coming > seen) this.#context.isReportDue = true;
     group.ended =
       gate.onReply(reply, isPast ? null : reply.held, this.#options.site, this.#monoMs) ?? group.ended;
+    group.drain.onReply(reply.held === null || isPast ? undefined : requestsMs, this.#monoMs);
     group.ordered = orders.filter(({ key }) => key.epoch >= group.memory.seen);
   }
 
@@ -393,6 +399,8 @@ export class Agent {
       (services?.mayRun === false || database?.isReady === false)
     )
       return;
+    // Running requests may need what the hook stops.
+    if (!group.drain.admits(group.ordered[0])) return;
     const promoted = orders.onOrders(group.ended === null ? group.ordered : []);
     if (promoted !== null) gate.onPromoting(promoted);
   }
@@ -585,6 +593,7 @@ export class Agent {
     id,
     gate,
     gaps,
+    drain,
     orders,
     watches,
     memory: { seen },
@@ -625,7 +634,7 @@ export class Agent {
           (reply?.serve === true ? services?.trouble : null) ??
           database?.trouble ??
           watches.trouble),
-      outcomes: database?.outcomesOf(ordered[0]?.key, outcomes) ?? outcomes,
+      outcomes: drain.outcomesOf(database?.outcomesOf(ordered[0]?.key, outcomes) ?? outcomes),
     };
   }
 

@@ -153,8 +153,26 @@ export type AgentEffect =
       readonly epoch: Epoch;
       readonly fresh: boolean;
     }
-  /** Close both slots, stop both timers, and remove addresses and routes, including an earlier incarnation's. */
-  | { readonly kind: "close"; readonly op: number; readonly group: string; readonly reason: string }
+  /**
+   * Close both slots, stop both timers, and remove addresses and routes, including an earlier incarnation's. `isFinal`:
+   * the group has left this site, so reset its connections too, after answering.
+   */
+  | {
+      readonly kind: "close";
+      readonly op: number;
+      readonly group: string;
+      readonly reason: string;
+      readonly isFinal?: true;
+    }
+  /** Hold back new connections until `forMs` from now, by a kernel timer; 0 ends that. In order with the gate's. */
+  | { readonly kind: "hold_back"; readonly group: string; readonly forMs: number }
+  /** Wait until the connections that are open after the last `hold_back` have ended. Answered by `hooked`. */
+  | {
+      readonly kind: "await_requests";
+      readonly run: number;
+      readonly group: string;
+      readonly limitMs: number;
+    }
   /** Let all traffic pass, as if there were no gate, until the next `open` or `close`. */
   | { readonly kind: "bypass"; readonly op: number; readonly group: string }
   /** From that time on, the host stops the group's services by itself, and refuses to start them. Set at once. */

@@ -276,7 +276,7 @@ export class Gate {
     const served = this.#served;
     const isOver = served > NONE && served <= over && !staysPrimary;
     const hasAny = this.#open !== null || this.#granted !== null || this.#asking !== null;
-    if (hasAny) this.dropLeases(isOver ? `epoch ${served} is over` : "the ticket is not held here");
+    if (hasAny) this.dropLeases(isOver ? `epoch ${served} is over` : "the ticket is not held here", isOver);
     if (!isOver) return null;
     this.#served = NONE;
     return served;
@@ -300,14 +300,14 @@ export class Gate {
   }
 
   /** Like `close`, but a bypass stays, as it depends on no lease. */
-  dropLeases(reason: string): void {
-    if (!this.isBypassed) return this.close(reason);
+  dropLeases(reason: string, isFinal = false): void {
+    if (!this.isBypassed) return this.close(reason, isFinal);
     this.#granted = null;
     this.#asking = null;
   }
 
-  /** Shuts the gate and forgets every lease. */
-  close(reason: string): void {
+  /** Shuts the gate and forgets every lease. `isFinal`: it will not open again under the same epoch. */
+  close(reason: string, isFinal = false): void {
     // True even if the lease has just expired, because the opening was published.
     const wasOpen = this.#open !== null;
     this.#closeReason = reason;
@@ -319,7 +319,13 @@ export class Gate {
     this.#granted = null;
     this.#asking = null;
     this.#closing = this.#context.nextOp();
-    this.#context.emit({ kind: "close", op: this.#closing, group: this.group, reason });
+    this.#context.emit({
+      kind: "close",
+      op: this.#closing,
+      group: this.group,
+      reason,
+      ...(isFinal && { isFinal }),
+    });
     if (wasOpen) this.#context.publish({ kind: "gate", group: this.group, epoch: null, reason });
   }
 

@@ -43,7 +43,10 @@ export interface GapsHandover {
   readonly waiting: readonly Gap[];
 }
 
-export type SavedReply = Omit<AgentGroupReply, "renewed" | "recordedGaps" | "orders" | "leave">;
+export type SavedReply = Omit<
+  AgentGroupReply,
+  "renewed" | "recordedGaps" | "requestsMs" | "orders" | "leave"
+>;
 
 export interface PromisesHandover {
   readonly token: number | null;

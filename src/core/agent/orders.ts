@@ -13,6 +13,8 @@ import type { HookOrder } from "./contract.js";
 
 /** The deadline of the `demote` hook; the epoch that it undoes has already ended. */
 const DEMOTE_MS = 60_000;
+/** The outcome of an order that gives the hook no time: a drain that is only for the running requests. */
+const NO_HOOK: StepOutcome = { kind: "done", code: "ok", message: "", retriable: true, detail: "" };
 
 interface Run {
   readonly run: number;
@@ -89,6 +91,11 @@ export class Orders {
       return null;
     }
     const { key, plan, from, to, reason, deadlineMs } = order;
+    if (deadlineMs === 0) {
+      this.#ended = { key, outcome: NO_HOOK };
+      this.#context.isReportDue = true;
+      return null;
+    }
     const name = key.step === "drain" ? "drain" : "promote";
     const about = { kind: plan, from, to, reason };
     this.#running = { run: this.#context.nextRun(), key };

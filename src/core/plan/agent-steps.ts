@@ -1,7 +1,7 @@
 /** The part that agents play in a step, and how it affects the outcome. */
 
-import { agentHookMs, agentTarget, holdersOf } from "../model/agents/lease.js";
-import { targetKey } from "../model/config.js";
+import { agentHookMs, agentTarget, hasOrder, holdersOf } from "../model/agents/lease.js";
+import { type GroupConfig, targetKey } from "../model/config.js";
 import { hasAllWrites } from "../model/database/data.js";
 import { isLeased } from "../model/group.js";
 import type { StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
@@ -37,7 +37,7 @@ export function outcomeWithAgents(
     ? isLeased(input.state.ticket)
     : key.step === "route"
       ? group.fence.kind === "agent"
-      : agentHookMs(group, key.step) !== null || (key.step === "verify" && group.data !== undefined);
+      : hasOrder(group, key.step) || (key.step === "verify" && group.data !== undefined);
   if (!isShared || outcome.kind !== "done") return outcome;
   const theirs = isFence ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, key.step));
   if (theirs === null && isFence) return null;
@@ -46,7 +46,7 @@ export function outcomeWithAgents(
       ? { ...outcome, message: `${asClause(outcome)}; ${theirs.message}` }
       : theirs;
   const allowedMs = deadlineMs(group, key.step);
-  return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(key.step, allowedMs);
+  return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(group, key.step, allowedMs);
 }
 
 /** A fence command often cannot reach a lost site. In a takeover, the operator's word replaces its success. */
@@ -81,7 +81,12 @@ export function nobodyDrains({ group, state, verdicts }: AgentsInput, step: Step
 }
 
 /** The outcome of a step that the agents did not finish in time. */
-export function overdue(step: StepName, allowedMs: number): StepOutcome {
+export function overdue(group: GroupConfig, step: StepName, allowedMs: number): StepOutcome {
+  // Running requests are not worth a failed move.
+  if (step === "drain" && agentHookMs(group, step) === null) {
+    const message = `not every agent had finished its running requests within ${allowedMs} ms`;
+    return { kind: "done", code: "ok", message, retriable: true, detail: "" };
+  }
   return {
     kind: "unknown",
     code: "deadline",

@@ -49,14 +49,31 @@ import { giveUp } from "./give-up.js";
 import { AWAIT_NEW_SITE, beforeGrant, freshReport, unlessSiteDown } from "./new-site.js";
 import { isPreflightDue, PREFLIGHT_MS, precheck } from "./precheck.js";
 import { previewSteps } from "./preview.js";
-import { attemptsOf, canRetry, deadlineMs, mayOutliveLeader, retryAtMs, retryOf, stepsOf } from "./steps.js";
+import {
+  attemptsOf,
+  canRetry,
+  deadlineMs,
+  drainsOnlyRequests,
+  mayOutliveLeader,
+  retryAtMs,
+  retryOf,
+  stepsOf,
+} from "./steps.js";
 import { stopAction } from "./stop.js";
 import { togetherAction } from "./together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 import { outcomeWithService } from "./verify-service.js";
 
 export type { AgentProgress, NewSiteCheck, PlanAction, PlanInput } from "./types.js";
-export { attemptsOf, outcomeWithAgents, outcomeWithService, previewSteps, stepsOf, unlessSiteDown };
+export {
+  attemptsOf,
+  drainsOnlyRequests,
+  outcomeWithAgents,
+  outcomeWithService,
+  previewSteps,
+  stepsOf,
+  unlessSiteDown,
+};
 
 /** If a leadership transfer succeeds at all, it does so within this time. Unit: ms. */
 const TRANSFER_MS = 2_000;
@@ -81,8 +98,14 @@ export function rollbackSteps(
   const isRouted = routed?.site === ticket.site && routed?.epoch === grantEpoch(ticket);
   const isPromoted = group.route.length === 0 && ticket.unpromoted !== true;
   const isInPlace = from === null && (isRouted || isPromoted);
-  // A database that has acknowledged writes is left only as in a planned move, with a drain.
-  const steps = stepsOf(group, source?.site === from ? "switchover" : "rollback", from, ticket);
+  // A site that has acknowledged writes, or may be running requests, is left as in a planned move, with a drain.
+  const hasWrites = source?.site === from;
+  const hasRequests =
+    drainsOnlyRequests(group) &&
+    ticket.status === "held" &&
+    ticket.site === from &&
+    ticket.unpromoted !== true;
+  const steps = stepsOf(group, hasWrites || hasRequests ? "switchover" : "rollback", from, ticket);
   // Checks with `required: primary` start afresh under the new epoch.
   const kept = ["precheck", "route", ...(primaryChecks(group).length > 0 ? ["verify"] : [])];
   return isUntouched && isInPlace ? steps.filter((step) => kept.includes(step)) : steps;
@@ -195,6 +218,8 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
     if (report === "awaited") return AWAIT_NEW_SITE;
     return finishAction(input, plan, key, report === "fresh" ? outcome : report);
   }
+  // The fence needs a fresh answer from the new site. Asking only after a long drain would keep the clients waiting.
+  if (record.step === "drain") freshReport(input, plan);
   if (isAgentsOnly(input, record.step)) return agentsAction(input, plan, record, key);
   if (input.mine(key)) {
     const allowedMs = deadlineMs(group, record.step);
@@ -248,7 +273,7 @@ function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: Ste
   const overdueAtMs = (record.begunAtMs ?? 0) + allowedMs;
   if (nowMs < overdueAtMs)
     return { kind: "wait", untilMs: overdueAtMs, why: `the agents are not done with ${step}` };
-  return finishAction(input, plan, key, overdue(step, allowedMs));
+  return finishAction(input, plan, key, overdue(group, step, allowedMs));
 }
 
 /** Cluster time from which nothing that a former leader began still runs. */

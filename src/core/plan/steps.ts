@@ -3,7 +3,7 @@
  */
 import { routeSpecOf } from "../../kinds/routes/specs.js";
 import type { SiteId } from "../base/ids.js";
-import { agentHookMs, stopMsOf } from "../model/agents/lease.js";
+import { agentHookMs, hasOrder, requestsMsOf, stopMsOf } from "../model/agents/lease.js";
 import type { GroupConfig } from "../model/config.js";
 import { isLeased } from "../model/group.js";
 import { primaryChecks } from "../model/primary-checks.js";
@@ -38,7 +38,7 @@ export function stepsOf(
     precheck: true,
     fence: (group.fence.kind !== "none" || isLeased(ticket)) && from !== null,
     drain:
-      (drainMs(group) > 0 || agentHookMs(group, "drain") !== null) &&
+      (drainMs(group) > 0 || hasOrder(group, "drain")) &&
       from !== null &&
       // A restored ticket may name a database that was left behind. Its drain would fail, and the rollback promote it.
       !(group.data !== undefined && ticket.unconfirmed === true) &&
@@ -55,6 +55,11 @@ export function stepsOf(
   return STEP_ORDER.filter((step) => has[step]);
 }
 
+/** Whether the group's drain only waits for running requests. It then guards no data, and stops no service. */
+export function drainsOnlyRequests(group: GroupConfig): boolean {
+  return requestsMsOf(group) > 0 && drainMs(group) === 0 && agentHookMs(group, "drain") === null;
+}
+
 /** The longest that one attempt of a step may take, retries inside included. Unit: ms. */
 export function deadlineMs(group: GroupConfig, step: StepName): number {
   return group.steps?.[step]?.deadlineMs ?? neededMs(group, step);
@@ -68,7 +73,7 @@ function neededMs(group: GroupConfig, step: StepName): number {
     case "fence":
       return OVERHEAD_MS + (group.fence.kind === "exec" ? group.fence.hook.timeoutMs : stopMsOf(group));
     case "drain":
-      return OVERHEAD_MS + Math.max(drainMs(group), agentHookMs(group, step) ?? 0);
+      return OVERHEAD_MS + Math.max(drainMs(group), requestsMsOf(group) + (agentHookMs(group, step) ?? 0));
     case "promote":
       return OVERHEAD_MS + Math.max(group.promote?.timeoutMs ?? 0, agentHookMs(group, step) ?? 0);
     case "route":

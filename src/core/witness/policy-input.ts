@@ -8,7 +8,7 @@ import type { Command, DecideCommand } from "../model/log/command.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
 import { setOf } from "../model/together.js";
-import { rollbackSteps, stepsOf } from "../plan/plan.js";
+import { drainsOnlyRequests, rollbackSteps, stepsOf } from "../plan/plan.js";
 import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
@@ -75,8 +75,8 @@ interface Asked {
 /** The command that begins the move, and those that go with it. */
 export function decideCommand(input: PolicyInput, move: Move, by: string, asked: Asked = {}): Command {
   const { isApproval = false, isDown = () => false, maySkipDrain = false, hostsOff } = asked;
-  const isRun = (step: StepName, from: SiteId | null): boolean =>
-    !(step === "drain" && maySkipDrain && isDown(from));
+  const isRun = (group: GroupConfig, step: StepName, from: SiteId | null): boolean =>
+    !(step === "drain" && (maySkipDrain || drainsOnlyRequests(group)) && isDown(from));
   const decisionOf = (
     { group, state }: PolicyInput,
     { plan, from, to, reason, evidence, acceptsLoss }: Move,
@@ -90,7 +90,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     steps:
       plan === "rollback"
         ? rollbackSteps(group, state, from)
-        : stepsOf(group, plan, from, state.ticket).filter((step) => isRun(step, from)),
+        : stepsOf(group, plan, from, state.ticket).filter((step) => isRun(group, step, from)),
     reason,
     evidence,
     by,

@@ -156,6 +156,8 @@ export interface AgentGroupReply {
   readonly gated?: boolean;
   /** The log has the reported gaps up to that number. */
   readonly recordedGaps?: number;
+  /** For the holder in a planned move: hold back new connections. A `drain` order waits this long for the others. */
+  readonly requestsMs?: number;
   /** The agent's part in the group's leave. */
   readonly leave?: LeaveOrder;
 }
@@ -169,6 +171,6 @@ export interface Order {
   readonly from: SiteId | null;
   readonly to: SiteId;
   readonly reason: string;
-  /** Time limit, from when the order is first received. Unit: ms. */
+  /** Time limit of the hook, from its start; 0: it is not run. Unit: ms. */
   readonly deadlineMs: number;
 }

@@ -96,6 +96,16 @@ export function agentHookMs(group: GroupConfig, step: StepName): number | null {
   return step === "drain" ? group.fence.drainMs : step === "promote" ? group.fence.promoteMs : null;
 }
 
+/** How long a planned move waits for the requests that run behind the old site's gates; 0: not at all. Unit: ms. */
+export function requestsMsOf(group: GroupConfig): number {
+  return group.fence.kind === "agent" ? (group.fence.requestsMs ?? 0) : 0;
+}
+
+/** Whether the step waits for an order to the agents. */
+export function hasOrder(group: GroupConfig, step: StepName): boolean {
+  return agentHookMs(group, step) !== null || (step === "drain" && requestsMsOf(group) > 0);
+}
+
 /** The agents that `group` lists at `site` and did not list `before`, if there was such a group. */
 export function newAgentsAt(
   group: GroupConfig,

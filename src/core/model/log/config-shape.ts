@@ -122,7 +122,12 @@ const group = shape<GroupConfig>({
   fence: union<FenceConfig>({
     none: {},
     exec: { hook },
-    agent: { drainMs: orNull(amount), promoteMs: orNull(amount), stopMs: since(11, optional(amount)) },
+    agent: {
+      drainMs: orNull(amount),
+      promoteMs: orNull(amount),
+      stopMs: since(11, optional(amount)),
+      requestsMs: since(15, optional(amount)),
+    },
   }),
   data: since(
     11,

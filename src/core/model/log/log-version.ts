@@ -113,6 +113,8 @@ export const MACHINE_IDS_VERSION = 15;
 export const RETIRED_TEXT_VERSION = 15;
 /** A removed group keeps its source, and a leaving one the epochs that its agents are ahead by. */
 export const REMOVED_GROUPS_VERSION = 15;
+/** A group may have `fence.agent.requests`. */
+export const REQUESTS_VERSION = 15;
 /** An outage may name its failed `part`. */
 export const SERVICE_PARTS_VERSION = 15;
 /** The notice of an outage overtakes other critical ones, and keeps the end of its text. */

@@ -8,7 +8,15 @@
 import { type Epoch, epoch } from "../../base/ids.js";
 import type { AgentGroupReply, AgentReport, Order } from "../../model/agents/agent.js";
 import { hasUnknownFailsafe, involves } from "../../model/agents/failsafe.js";
-import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../../model/agents/lease.js";
+import {
+  agentHookMs,
+  agentsAt,
+  hasOrder,
+  holdersOf,
+  requestsMsOf,
+  stopField,
+  stopMsOf,
+} from "../../model/agents/lease.js";
 import { awaitedAgents } from "../../model/agents/leave.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import type { DataReply } from "../../model/database/data.js";
@@ -43,6 +51,7 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
     primary: ticket.status === "held" ? ticket.site : null,
     orders: plan === null ? [] : ordersTo(current, config, plan, agent),
     ...stopField(isHolder ? (ticket.lease?.stopMs ?? stopMsOf(config)) : stopMsOf(config)),
+    ...(isHolder && plan !== null && requestsField(current, config, plan)),
     ...floor,
     ...(isUngated && { ungated: true }),
     ...(ticket.lease !== undefined && ticket.ungated === undefined && { gated: true }),
@@ -79,7 +88,7 @@ export function endingBypass(state: State, agent: string, reply: AgentGroupReply
  * there is a ticket, it may not bypass its gate either, not even at the ticket's site.
  */
 export function replyToCopy(state: State, agent: string, group: string): AgentGroupReply {
-  const { panel: _, data, ungated, ...reply } = replyTo(state, agent, group);
+  const { panel: _, requestsMs: _requestsMs, data, ungated, ...reply } = replyTo(state, agent, group);
   const hasTicket = reply.primary !== null || reply.over > NONE;
   const gate = hasTicket ? { primary: null, gated: true } : { ...(ungated && { ungated }) };
   const unled = data && {
@@ -100,7 +109,7 @@ export function repliesWithoutLeader(
     const config = ungated && state.config !== null ? findGroup(state.config, group) : undefined;
     if (config === undefined || serving !== null || renew !== null) return [];
     const isListed = config.sites.some(({ site }) => agentsAt(config, site).includes(agent));
-    const { panel: _, ...reply } = replyTo(state, agent, group);
+    const { panel: _, requestsMs: _requestsMs, ...reply } = replyTo(state, agent, group);
     const hasTicket = reply.primary !== null || reply.over > NONE;
     return isListed && hasTicket && reply.ungated !== true
       ? [endingBypass(state, agent, { ...reply, coming: null, orders: [] })]
@@ -113,6 +122,25 @@ export function peersOf({ config }: State, agent: string, id: string): readonly 
   const group = config === null ? undefined : findGroup(config, id);
   const bySite = group?.sites.map(({ site }) => agentsAt(group, site)) ?? [];
   return bySite.filter((agents) => !agents.includes(agent)).flat();
+}
+
+/**
+ * New connections are held back from the drain until the fence. If the move is called off, they wait until the old site
+ * has been promoted again, since the drain may have stopped its service.
+ */
+function requestsField(
+  state: GroupState,
+  config: GroupConfig,
+  plan: Plan,
+): Pick<AgentGroupReply, "requestsMs"> {
+  const requestsMs = requestsMsOf(config);
+  const isDraining =
+    !isGranted(state, plan) && plan.steps.some(({ step, attempt }) => step === "drain" && attempt > 0);
+  const isResuming =
+    plan.kind === "rollback" &&
+    plan.from === null &&
+    plan.steps.some(({ step, status }) => step === "promote" && status !== "done");
+  return requestsMs > 0 && (isDraining || isResuming) ? { requestsMs } : {};
 }
 
 function dataReply(state: GroupState, config: GroupConfig, agent: string): DataReply {
@@ -143,15 +171,14 @@ export function agentsOf(
   plan: Plan,
   step: StepName,
 ): readonly string[] {
-  if (agentHookMs(config, step) === null) return [];
+  if (!hasOrder(config, step)) return [];
   return step === "drain" ? holdersOf(config, state.ticket) : agentsAt(config, plan.to);
 }
 
 function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: string): readonly Order[] {
   const record = currentStep(plan);
-  const deadlineMs = record === null ? null : agentHookMs(config, record.step);
-  if (record?.status !== "begun" || deadlineMs === null) return [];
-  if (!agentsOf(state, config, plan, record.step).includes(agent)) return [];
+  if (record?.status !== "begun" || !agentsOf(state, config, plan, record.step).includes(agent)) return [];
+  const deadlineMs = agentHookMs(config, record.step) ?? 0;
   const { kind, from, to, reason } = plan;
   const key = { group: plan.group, epoch: plan.epoch, step: record.step, attempt: record.attempt };
   return [{ key, plan: kind, from, to, reason, deadlineMs }];

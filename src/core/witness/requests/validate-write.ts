@@ -33,7 +33,7 @@ import {
 } from "../../model/log/log-version.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
-import { previewSteps } from "../../plan/plan.js";
+import { drainsOnlyRequests, previewSteps } from "../../plan/plan.js";
 import {
   type Move,
   type PolicyInput,
@@ -102,7 +102,12 @@ export function previewPlan(
     validated.kind === "ok"
       ? null
       : { code: validated.code, message: validated.message, remedy: validated.remedy };
-  const stepsOf = (one: PolicyInput) => previewSteps(one.group, one.state, to, state.history);
+  const isDown = (from: SiteId | null): boolean => leavesDownSite(state, input.group, from);
+  const stepsOf = (one: PolicyInput): Pick<PlanPreview, "from" | "steps"> => {
+    const { from, steps } = previewSteps(one.group, one.state, to, state.history);
+    const skipsDrain = drainsOnlyRequests(one.group) && isDown(from);
+    return { from, steps: steps.filter(({ step }) => !(skipsDrain && step === "drain")) };
+  };
   const members = [input, ...(input.partners ?? [])];
   const inOrder = setOf(input.config, asked.group).flatMap(
     ({ id }) => members.find(({ group }) => group.id === id) ?? [],
@@ -117,7 +122,6 @@ export function previewPlan(
     }),
   );
   const own = stepsOf(input);
-  const isDown = (from: SiteId | null): boolean => leavesDownSite(state, input.group, from);
   const drainsDownSite =
     (own.from === null || isDown(own.from)) &&
     [own, ...together].some(({ from, steps }) => steps.some(({ step }) => step === "drain") && isDown(from));

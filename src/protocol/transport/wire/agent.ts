@@ -207,6 +207,7 @@ const groupReply = message<AgentGroupReply>({
   ),
   gated: optional(flag),
   recordedGaps: optional(count),
+  requestsMs: optional(millis),
   leave: optional(
     message<LeaveOrder>({ role: departure.role, stage: oneOf(LEAVE_STAGES), epoch: epochCount }),
   ),
