@@ -22,6 +22,7 @@ import { MACHINES } from "./catalogue/machines.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
+import { DRAIN } from "./catalogue/drain.js";
 import { NEW_SITE } from "./catalogue/new-site.js";
 import { NOTIFICATIONS } from "./catalogue/notifications.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PLANS,
   ...MOVES,
   ...NEW_SITE,
+  ...DRAIN,
   ...COLD_STANDBY,
   ...READINESS,
   ...TICKETS,

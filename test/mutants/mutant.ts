@@ -28,6 +28,7 @@ export interface Mutant {
   readonly needs?:
     | "client"
     | "cold"
+    | "requests"
     | "together"
     | "takeover"
     | "year"
@@ -52,6 +53,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   F: "Storage and process",
   P: "Detection, decisions and plans",
   W: "The new site of a plan",
+  DR: "The drain of requests",
   J: "Cold standbys",
   Y: "Readiness",
   T: "Tickets and agents",

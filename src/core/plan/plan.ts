@@ -218,8 +218,8 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
     if (report === "awaited") return AWAIT_NEW_SITE;
     return finishAction(input, plan, key, report === "fresh" ? outcome : report);
   }
-  // The fence needs a fresh answer from the new site. Asking only after a long drain would keep the clients waiting.
-  if (record.step === "drain") freshReport(input, plan);
+  // The fence needs a fresh answer from the new site. Asking only once the database has stopped would lengthen the gap.
+  if (record.step === "drain" && group.data !== undefined) freshReport(input, plan);
   if (isAgentsOnly(input, record.step)) return agentsAction(input, plan, record, key);
   if (input.mine(key)) {
     const allowedMs = deadlineMs(group, record.step);

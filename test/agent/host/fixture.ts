@@ -17,6 +17,9 @@ export interface Call {
     | "open"
     | "close"
     | "bypass"
+    | "witnesses"
+    | "holdBack"
+    | "awaitRequests"
     | "trouble"
     | "idle"
     | "preflight"
@@ -33,6 +36,8 @@ export interface Call {
   readonly forMs?: number;
   readonly epoch?: number;
   readonly fresh?: boolean;
+  readonly isFinal?: true;
+  readonly addresses?: readonly string[];
   readonly order?: HookOrder;
   readonly note?: HostHandover;
   /** For `faults`: the primary site, and where the host's files are. */

@@ -45,7 +45,17 @@ async function carryOut(call: Call): Promise<unknown> {
     case "open":
       return host.open({ group, slot, epoch: epoch(call.epoch ?? 1), fresh: call.fresh ?? true });
     case "close":
-      return host.close({ group, reason: "the test says so" });
+      return host.close({ group, reason: "the test says so", ...(call.isFinal && { isFinal: true }) });
+    case "witnesses":
+      host.witnesses = call.addresses ?? [];
+      return null;
+    case "holdBack":
+      host.holdBack({ group, forMs: call.forMs ?? 0 });
+      return host.idle();
+    case "awaitRequests": {
+      const order = { run: 1, group, limitMs: call.forMs ?? 0 };
+      return (await host.awaitRequests(order, new AbortController().signal)).message;
+    }
     case "bypass":
       return host.bypass({ group });
     case "idle":
