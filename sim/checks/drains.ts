@@ -93,7 +93,8 @@ export function watchDrains(world: World, hosts: Hosts): void {
 
   world.watch({
     onEffect: ({ witness }, effect) => {
-      if (effect.kind === "agent_reply" && witness?.state.appliedIndex === effect.reply.index) checkReply(witness.state, effect.reply);
+      if (effect.kind === "agent_reply" && witness?.state.appliedIndex === effect.reply.index)
+        checkReply(witness.state, effect.reply);
     },
     onState: ({ witness }) => {
       if (witness === null || !hosts.all.length) return;

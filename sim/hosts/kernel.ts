@@ -61,7 +61,7 @@ export class KernelGate {
     this.#heldBack = { sinceMs: monoMs < untilMs ? sinceMs : monoMs, untilMs: monoMs + forMs };
   }
 
-  /** Whether new connections have been held back all the time from then, on the machine's monotonic clock, until now. */
+  /** Whether new connections have been held back ever since that time on the machine's monotonic clock. */
   holdsBackSince(monoMs: number, nowMs: number): boolean {
     return this.#heldBack.sinceMs <= monoMs && this.#clock.monoMs(nowMs) < this.#heldBack.untilMs;
   }

@@ -67,3 +67,13 @@ test("`strict` needs `loss: none`, and is stored only when it is on", () => {
   const changes = differencesOf(config, accept(withLoss("none, strict: true")).config);
   assert.match(changes.map(({ text }) => text).join(), /strict \w+ → \w+$/);
 });
+
+test("`requests` leaves the hooks' time limits alone, and allows a site that needs only one agent", () => {
+  const text = withKeys("fence: { agent: { requests: 2s } }");
+  const fence = { kind: "agent", drainMs: null, promoteMs: null, requestsMs: 2000 };
+  assert.deepEqual(accept(text).config.groups[0]?.fence, fence);
+  accept(text.replace("      a:\n", "$&        agents: { any: [a-1, a-2] }\n"));
+  assert.deepEqual(paths(withKeys("fence: { agent: { requests: 2 } }")), [
+    "groups.shop.fence.agent.requests",
+  ]);
+});

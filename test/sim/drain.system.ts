@@ -55,7 +55,11 @@ for (const requests of ["only", "with_hooks"] as const)
   });
 
 scenario("they stay held back while a hook takes longer than the kernel's timer", (seed) => {
-  const scene = begin(seed, {}, withGroups((group) => ({ ...group, drain: PATIENT_HOOK })));
+  const scene = begin(
+    seed,
+    {},
+    withGroups((group) => ({ ...group, drain: PATIENT_HOOK })),
+  );
   scene.world.outside.hookMs.set("drain", 2 * HOLD_BACK_MS);
   scene.switchover("b");
   holdsBackUntilShut(scene);
@@ -113,7 +117,8 @@ scenario("an agent that does not answer delays the move, and does not fail it", 
   scene.deaf("a-2");
   scene.switchover("b");
   scene.until("the move ends", () => moves(scene).length > 0);
-  if (moves(scene)[0]?.status !== "done") throw new Violation("S6 GivenUpTooSoon", `${moves(scene)[0]?.endReason}`);
+  if (moves(scene)[0]?.status !== "done")
+    throw new Violation("S6 GivenUpTooSoon", `${moves(scene)[0]?.endReason}`);
 });
 
 scenario("neither a failover nor a switchover from a down site waits for requests", (seed) => {
@@ -138,14 +143,17 @@ scenario("a lease that only lapses resets no connection", (seed) => {
   scene.untilOpen("a");
 });
 
-scenario("a database is drained only after the requests, and its fence waits for no further probe", (seed) => {
-  const hook = withGroups((group) => ({ ...group, drain: PATIENT_HOOK }));
-  const scene = new DataScene(seed, "none", { requests: "only" }, hook);
-  watchDrains(scene.world, scene.hosts);
-  scene.settlesAt("a");
-  scene.world.outside.hookMs.set("drain", 1700);
-  scene.switchover("b");
-  scene.writesAt("b");
-  const [drain, fence] = moves(scene)[0]?.steps.slice(1) ?? [];
-  assert.equal(fence?.begunAtMs, drain?.finishedAtMs);
-});
+scenario(
+  "a database is drained only after the requests, and its fence waits for no further probe",
+  (seed) => {
+    const hook = withGroups((group) => ({ ...group, drain: PATIENT_HOOK }));
+    const scene = new DataScene(seed, "none", { requests: "only" }, hook);
+    watchDrains(scene.world, scene.hosts);
+    scene.settlesAt("a");
+    scene.world.outside.hookMs.set("drain", 1700);
+    scene.switchover("b");
+    scene.writesAt("b");
+    const [drain, fence] = moves(scene)[0]?.steps.slice(1) ?? [];
+    assert.equal(fence?.begunAtMs, drain?.finishedAtMs);
+  },
+);

@@ -3,7 +3,7 @@
  *
  * A chain `drain-GROUP`, in the gate's table, drops each connection's first packet while the timer of the same name
  * runs. The client sends it again, and by then the address is at the new site. The chain runs before the gate, and
- * cannot overrule it. It exists only during a move, because `nft` reads every set and chain for each renewal of a lease.
+ * cannot overrule it. It exists only during a move, because `nft` reads every set and chain for each renewal.
  */
 import { isIPv6 } from "node:net";
 import type { GroupResources } from "../../config/host-config.js";

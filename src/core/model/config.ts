@@ -192,7 +192,7 @@ export type FenceConfig =
       readonly promoteMs: number | null;
       /** How long the agents' services may outlast a lease. Absent: they have none. */
       readonly stopMs?: number;
-      /** How long a planned move waits for running requests, while new connections are held back. Absent: it does not. */
+      /** How long a planned move waits for running requests, and holds back new ones. Absent: it does not. */
       readonly requestsMs?: number;
     };
 

@@ -70,7 +70,9 @@ for (const [name, hostOf, resourcesOf] of [
   ["an IPv6 address", () => "fd77::100", () => at("fd77::100", 64)],
   ["fenced ports", () => segment.address(1), () => fenced()],
 ] as const) {
-  test(`${name}: the wait ends with the last client's connection, and new clients get in afterwards`, { skip }, async (t) => {
+  test(`${name}: the wait ends with the last client's connection, and new clients get in afterwards`, {
+    skip,
+  }, async (t) => {
     const [host, agent] = [hostOf(), await serving(t, resourcesOf())];
     const running = connect(t, CLIENT, host);
     await running.says("ok");
@@ -79,7 +81,10 @@ for (const [name, hostOf, resourcesOf] of [
     for (const one of spared) await one.says("ok");
     const late = connect(t, CLIENT, host);
     await untilHeldBack();
-    assert.equal(await agent.call("awaitRequests", { forMs: 300 }), "connections were still open after 300 ms");
+    assert.equal(
+      await agent.call("awaitRequests", { forMs: 300 }),
+      "connections were still open after 300 ms",
+    );
     const waited = agent.call("awaitRequests", { forMs: LONG_MS });
     running.end();
     assert.match(String(await waited), /^its connections ended after/);
@@ -144,7 +149,8 @@ test("a gate that shuts only for a while resets nothing", { skip }, async (t) =>
 
 test("behind NAT, where connections cannot be seen, the wait takes its whole limit", { skip }, async (t) => {
   const agent = await serving(t, at(segment.address(100), 24));
-  const nat = "table ip docker { chain p { type nat hook prerouting priority -100; tcp dport 81 dnat to 172.17.0.2:80; }; }";
+  const nat =
+    "table ip docker { chain p { type nat hook prerouting priority -100; tcp dport 81 dnat to 172.17.0.2:80; }; }";
   segment.run(1, "nft", ["-f", "-"], nat);
   assert.match(String(await agent.call("awaitRequests", { forMs: 5000 })), /^waited 5000 ms .*NAT/);
 });

@@ -182,7 +182,10 @@ test("agents are listed only when admitted, under their own names, whichever sit
     assert.match((await joiner.ask("finish")).waiting ?? "", /has not heard from agent/);
     pending.push(invitation);
   }
-  assert.match(await shown(), /version: 3.*agents: \[ web-a \].*agents: \[ web-b \].*fence: agent/s);
+  assert.match(
+    await shown(),
+    /version: 3.*agents: \[ web-a \].*agents: \[ web-b \].*fence:\s+agent:\s+requests: 2s/s,
+  );
   for (const invitation of pending) await invitation.withdraw();
 });
 

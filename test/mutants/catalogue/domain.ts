@@ -470,8 +470,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       plan(
         "steps",
-        '(drainMs(group) > 0 || agentHookMs(group, "drain") !== null)',
-        '(agentHookMs(group, "drain") !== null)',
+        '(drainMs(group) > 0 || hasOrder(group, "drain"))',
+        'hasOrder(group, "drain")',
       ),
     ],
   },
@@ -720,6 +720,6 @@ export const PLANS: readonly Mutant[] = [
     what: "a switchover skips the drain of a site that is up",
     from: OWN,
     breaks: "S5 DecidedOnRecord",
-    edits: [witness("policy-input", "maySkipDrain && isDown(from)", "true")],
+    edits: [witness("policy-input", "(maySkipDrain || drainsOnlyRequests(group)) && isDown(from)", "true")],
   },
 ];
