@@ -8,6 +8,8 @@
  *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
  *   A group that has never started has no outage. Without a leader, a witness does not know of one while another site
  *   serves for a plan that it last saw running.
+ * - The probes get 10 s of those times to reach a verdict. Where probes have been lost before, a silence rightly takes
+ *   longer to count, so the times then wait at 10 s for the witnesses' opinions, whose speed S4 checks.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
  *   fails, its own client check does, or a majority loses the site.
  * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
@@ -17,7 +19,7 @@
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import { agentsAt, needsOneAgent } from "../../src/core/model/agents/lease.js";
-import { type GroupConfig, majority, targetKey } from "../../src/core/model/config.js";
+import { type GroupConfig, majority, type TargetKey, targetKey } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import type { ClientStatus } from "../../src/core/model/status/clients.js";
 import type { Effect, Input } from "../../src/core/witness/contract.js";
@@ -155,14 +157,20 @@ export class ServedCheck {
       (state.routed?.site ?? site) === site &&
       !this.#mayHaveMoved(senses, state, site);
     const isReported = isAtPrimary && isRefused && hearsAgents(senses, group, site);
-    const isSeen = isAtPrimary && isSeenDown(senses, all, group, site);
+    const failure = isAtPrimary ? failureSeen(senses, all, group, site) : "none";
+    const isSeen = failure !== "none";
     past.reportedMs = counted(past.reportedMs, isReported);
     past.seenDownMs = counted(past.seenDownMs, isSeen);
     past.knownMs = counted(past.knownMs, isReported || isSeen);
     past.sendableMs = counted(past.sendableMs, past.knownMs > 0 && this.#canSend(process));
+    if (failure === "may be loss" && !isReported)
+      for (const time of ["seenDownMs", "knownMs", "sendableMs"] as const)
+        past[time] = Math.min(past[time], BOUND_MS.detection);
     past.quietMs = result !== "served" ? Math.max(past.quietMs, this.#quietMs(state, seen)) : 0;
 
-    const isServed = site !== null && result === "served";
+    const open = this.#openAgents(process, group, site);
+    const isServed =
+      site !== null && result === "served" && (open.length > 0 || !this.#hosts.guards(group.id));
     const hasGoodNews = ({ senses: one }: Listener): boolean =>
       isServed && one.hearsAll(group, site) && one.passesSiteChecks(group, site);
     const isDoubted =
@@ -177,7 +185,7 @@ export class ServedCheck {
       !one.senses.failsClientCheck(group) &&
       one.senses.hasLeader;
     const isSettled =
-      isServed && state.plan?.status !== "running" && this.#areAllOpen(group, site) && !this.#isFailing(site);
+      isServed && state.plan?.status !== "running" && areAllOpen(group, site, open) && !this.#isFailing(site);
     past.calmMs = counted(past.calmMs, isSettled && all.every(isCalm));
 
     const isDue = past.refusedMs > BOUND_MS.served || past.knownMs > BOUND_MS.word || !past.hasGrounds;
@@ -209,11 +217,12 @@ export class ServedCheck {
       throw wrong(SERVED_IS_TOLD, `has seen a calm cluster for ${Math.round(past.calmMs)} ms`);
   }
 
-  /** The client takes any open host, but other clients of a site that needs all its hosts may reach a shut one. */
-  #areAllOpen(group: GroupConfig, site: SiteId): boolean {
-    const isOpen = (agent: string): boolean =>
-      this.#hosts.all.some((host) => host.agent === agent && host.admits(group.id));
-    return needsOneAgent(group, site) || agentsAt(group, site).every(isOpen);
+  /** No witness knows which of an agent's two machines the clients reach, so an open copy proves nothing. */
+  #openAgents({ witness }: Process, group: GroupConfig, site: SiteId | null): readonly string[] {
+    return this.#hosts.all
+      .filter((host) => host.site === site && host.admits(group.id))
+      .filter(({ agent, id }) => witness?.state.agentHosts?.[agent]?.copies.includes(id) !== true)
+      .map(({ agent }) => agent);
   }
 
   /** A gate stays open for the rest of its lease after its host has failed to renew it, and has said so. */
@@ -282,6 +291,11 @@ function isWatched({ fence, data }: GroupConfig, { result }: Visit): boolean {
   return result === "gate" ? fence.kind === "agent" : result === "database" && data !== undefined;
 }
 
+/** The client takes any open host, but other clients of a site that needs all its hosts may reach a shut one. */
+function areAllOpen(group: GroupConfig, site: SiteId, open: readonly string[]): boolean {
+  return needsOneAgent(group, site) || agentsAt(group, site).every((agent) => open.includes(agent));
+}
+
 function hearsAgents(senses: Senses, group: GroupConfig, site: SiteId): boolean {
   return agentsAt(group, site).length > 0 && senses.hearsAll(group, site);
 }
@@ -290,15 +304,28 @@ function hearsAgents(senses: Senses, group: GroupConfig, site: SiteId): boolean 
  * A majority that has a leader fails the same check of the site, and no `client` check contradicts it. A check that
  * has not passed since it was configured shows nothing, because it may be mistyped.
  */
-function isSeenDown(own: Senses, all: readonly Listener[], group: GroupConfig, site: SiteId): boolean {
+function failureSeen(
+  own: Senses,
+  all: readonly Listener[],
+  group: GroupConfig,
+  site: SiteId,
+): "none" | "may be loss" | "certain" {
   const joined = all.map(({ senses }) => senses).filter(({ hasLeader }) => hasLeader);
   if (!own.hasLeader || (group.client !== undefined && !joined.every((one) => one.failsClientCheck(group))))
-    return false;
+    return "none";
   const needed = majority(own.process.witness?.config ?? own.process.config);
   const unproven = own.process.witness?.state.groups[group.id]?.newChecks ?? [];
-  return neededAt(group, site)
+  const keys = neededAt(group, site)
     .map(({ id }) => targetKey(group.id, site, id))
-    .some((key) => !unproven.includes(key) && joined.filter((one) => one.seesDown(key)).length >= needed);
+    .filter((key) => !unproven.includes(key));
+  const hasMajority = (holds: (one: Senses, key: TargetKey) => boolean): boolean =>
+    keys.some((key) => joined.filter((one) => one.seesDown(key) && holds(one, key)).length >= needed);
+  if (hasMajority((one, key) => !one.maySeeLoss(key) || callsDown(one.process, key))) return "certain";
+  return hasMajority(() => true) ? "may be loss" : "none";
+}
+
+function callsDown({ id, witness }: Process, target: TargetKey): boolean {
+  return witness?.state.witnesses[id]?.observations[target]?.opinion === "down";
 }
 
 function wordOf({ witness }: Process, group: string): ClientStatus | undefined {

@@ -27,6 +27,8 @@ export class Senses {
   readonly #primaries = new Set<string>();
   /** By check. */
   readonly #results = new Map<string, ProbeResult["kind"]>();
+  /** The sites at which a check has answered again after a silence. */
+  readonly #lossy = new Set<string>();
   /** By name. */
   readonly #beatAtMs = new Map<string, number>();
 
@@ -37,7 +39,7 @@ export class Senses {
   }
 
   onInput(input: Input): void {
-    if (input.kind === "probed") this.#results.set(input.target, input.result.kind);
+    if (input.kind === "probed") this.#onProbed(input.target, input.result.kind);
     if (input.kind === "beat") this.#beatAtMs.set(input.name, this.#world.agenda.nowMs);
     if (input.kind !== "agent_report") return;
     for (const { group, data } of input.report.groups) {
@@ -46,6 +48,12 @@ export class Senses {
       if (data?.facts.role === "primary") this.#primaries.add(key);
       else this.#primaries.delete(key);
     }
+  }
+
+  #onProbed(target: TargetKey, result: ProbeResult["kind"]): void {
+    const isAnswer = result === "ok" || result === "definite";
+    if (isAnswer && this.#results.get(target) === "ambiguous") this.#lossy.add(siteOf(target));
+    this.#results.set(target, result);
   }
 
   /** It leads, or has just heard a leader. */
@@ -86,6 +94,11 @@ export class Senses {
     return result === "definite" || result === "ambiguous";
   }
 
+  /** Its last probe of that target got no answer, but it has seen the site outlive a silence before. */
+  maySeeLoss(target: TargetKey): boolean {
+    return this.#results.get(target) === "ambiguous" && this.#lossy.has(siteOf(target));
+  }
+
   /** Its preflight check can tell where the group's name points. */
   readsName(group: GroupConfig): boolean {
     const faults = preflightFaults(this.#world, this.process.id, { group, epoch: this.#lastEpoch(group) });
@@ -95,6 +108,10 @@ export class Senses {
   #lastEpoch({ id }: GroupConfig): Epoch {
     return this.process.witness?.state.groups[id]?.lastEpoch ?? epoch(0);
   }
+}
+
+function siteOf(target: TargetKey): string {
+  return target.split("/")[1] ?? "";
 }
 
 /** The checks that a primary must pass. */

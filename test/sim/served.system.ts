@@ -67,6 +67,17 @@ class Story {
     assert.deepEqual(this.#pages, []);
   }
 
+  says(message: RegExp): void {
+    for (const { id, witness } of this.#scene.world.processes) {
+      const answer = witness?.status();
+      assert.match(
+        (answer?.kind === "status" && answer.status.groups[0]?.clients?.message) || "",
+        message,
+        id,
+      );
+    }
+  }
+
   recovers(): void {
     this.#scene.world.run(LONG_OUTAGE_MS);
     this.#expect("served", "served");
@@ -176,12 +187,105 @@ scenario("a group is not called served while its names lead to a shut gate after
   story.isUnknown("gate");
 });
 
+/** Restores a backup from before a switchover to b. */
+function restoreBehindNames(scene: Scene): void {
+  const backup = scene.state;
+  scene.switchover("b");
+  scene.movesTo("b");
+  scene.replaceCluster(backup);
+}
+
+/** A real check of the names may be half a minute away. */
+function withholdPreflights({ world }: Scene): void {
+  const input = world.input.bind(world);
+  world.input = (process, incarnation, one) => {
+    if (one.kind !== "preflighted") input(process, incarnation, one);
+  };
+}
+
+scenario("a resume does not end an outage while the names are known to lead elsewhere", (seed) => {
+  const scene = new Scene(seed, SHAPE).begin();
+  const story = new Story(scene);
+  restoreBehindNames(scene);
+  story.isPaged("gate");
+  withholdPreflights(scene);
+  scene.resume();
+  scene.untilOpen("a", CALM_MS);
+  story.isPaged("gate");
+  story.says(/^a name of shop does not point to its primary$/);
+  scene.switchover("b");
+  story.recovers();
+});
+
+scenario("a restored group is not called served before its names have been checked", (seed) => {
+  const scene = new Scene(seed, SHAPE).begin();
+  const story = new Story(scene);
+  withholdPreflights(scene);
+  restoreBehindNames(scene);
+  scene.world.run(1000);
+  scene.resume();
+  scene.untilOpen("a", CALM_MS);
+  story.isUnknown("gate");
+  story.says(/have not been checked yet$/);
+});
+
+scenario("a silent site pages on a lossy path too, although its verdict takes longer", (seed) => {
+  const scene = new Scene(seed, SHAPE).begin();
+  const { world } = scene;
+  const story = new Story(scene);
+  scene.hold();
+  // Each silence is too short for a verdict, so the witnesses take it for loss.
+  for (let silenceMs = 1000; silenceMs <= 8000; silenceMs += 1000) {
+    world.outside.set("shop/a/web", "silent");
+    world.run(silenceMs);
+    world.outside.set("shop/a/web", "up");
+    world.run(1500);
+  }
+  world.outside.set("shop/a/web", "silent");
+  const isDown = (): boolean =>
+    Object.values(scene.state.witnesses).some((one) => one.observations["shop/a/web"]?.opinion === "down");
+  assert.ok(!world.runUntil(isDown, CALM_MS), "the witnesses have learnt to wait");
+  scene.until("a witness calls the site down", isDown, 3 * LONG_OUTAGE_MS);
+  story.isPaged("other");
+});
+
+scenario("an open copy of a shut host does not make a group served", (seed) => {
+  const scene = new Scene(seed, { ...SHAPE, agents: 2, failsafe: "off" }).begin();
+  const story = new Story(scene);
+  const [backup, original] = [scene.state, scene.host("a-1")];
+  scene.hold();
+  original.cutFrom = "all";
+  const clone = scene.hosts.clone(original);
+  scene.until("the clone has the name", () => clone.passes("shop"));
+  const groups = [{ group: "shop", epoch: scene.group()?.lastEpoch ?? epoch(0) }];
+  // While a standby is off, the agents of the primary go on reporting after they have left.
+  const off = ["b-1", "b-2"];
+  for (const agent of off) scene.host(agent).powerOff();
+  scene.insist({ kind: "leave", groups, off, by: "ann" });
+  scene.world.run(3000);
+  [original.cutFrom, clone.cutFrom] = [null, "witnesses"];
+  scene.replaceCluster(backup);
+  scene.until("the original has the name", () => scene.state.agentHosts?.["a-1"]?.host === original.id);
+  clone.cutFrom = null;
+  story.isUnknown("served");
+  story.says(/^only some of the hosts at a/);
+});
+
 scenario("a last witness doubts a name that was changed to a shut gate", (seed) => {
   const scene = new Scene(seed, { ...SHAPE, client: true }).begin();
   const story = new Story(scene);
   for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
   scene.world.outside.serve("shop", siteId("b"));
   story.isUnknown("gate");
+});
+
+scenario("a last witness doubts a changed name without agents too", (seed) => {
+  const scene = new Scene(seed, { ...SHAPE, agents: 0 });
+  const story = new Story(scene);
+  for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
+  scene.world.outside.serve("shop", siteId("b"));
+  scene.world.outside.set("shop/b/web", "refused");
+  story.isUnknown("other");
 });
 
 scenario("a last witness pages after a failover that could not move the name", (seed) => {

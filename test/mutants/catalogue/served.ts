@@ -62,7 +62,7 @@ export const SERVED: readonly Mutant[] = [
     "names that lead to another site do not matter",
     "S7 ServedIsTrue",
     "names lead to a shut gate",
-    witness("status/service-parts", "return isFound ?", "return false ?"),
+    witness("status/misdirection", "if (isFound)", "if (false)"),
   ),
   bug(
     "NS8",
@@ -83,7 +83,7 @@ export const SERVED: readonly Mutant[] = [
     "a changed name matters only once the log has it",
     "S7 ServedIsTrue",
     "a name that was changed",
-    witness("status/service-parts", "this.#preflights.faultsOf(state).some(isMisdirected)", "false"),
+    witness("status/misdirection", "[...logged, this.#preflights.lastResultOf(id)]", "logged"),
   ),
   bug(
     "NS11",
@@ -95,5 +95,26 @@ export const SERVED: readonly Mutant[] = [
       "verdict === undefined && runningPlan(state) !== null",
       "verdict === undefined",
     ),
+  ),
+  bug(
+    "NS12",
+    "a new epoch outdates the finding that a name leads elsewhere",
+    "S7 ServedIsTrue",
+    "known to lead elsewhere",
+    witness("status/misdirection", "one.epoch >= writtenEpoch(state)", "one.epoch === state.lastEpoch"),
+  ),
+  bug(
+    "NS13",
+    "the names of a restored group count as checked",
+    "S7 ServedIsTrue",
+    "before its names have been checked",
+    witness("status/misdirection", "known < doubted", "false"),
+  ),
+  bug(
+    "NS14",
+    "only a site that answers its checks can fail them",
+    "S7 NotServedIsTold",
+    "on a lossy path too",
+    witness("status/service-parts", "if (failed !== undefined) {", "if (failed?.answer !== undefined) {"),
   ),
 ];

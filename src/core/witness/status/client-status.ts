@@ -227,7 +227,7 @@ export class ClientStatuses {
     const missing = parts.filter((one) => one.state !== "works" && !(checked && isStoodInFor(one)));
     const blamed = missing.find(({ part }) => noted !== undefined && part === blamedPart(noted));
     if (noted !== undefined && blamed?.state === "unknown") {
-      const message = outageText(noted, state.source === undefined);
+      const message = blamed.mayBeBypassed ? blamed.text : outageText(noted, state.source === undefined);
       return { ...facts, state: "not_served", check: PART_CHECKS[blamed.part], forMs: notedMs, message };
     }
     if (missing[0] !== undefined) {

@@ -17,13 +17,11 @@ import type { SiteVerdict, TargetVerdict } from "../../model/observation.js";
 import { isServiceExpected, primaryChecks } from "../../model/primary-checks.js";
 import type { GroupState } from "../../model/state.js";
 import { INTERRUPTING, type ServicePart } from "../../model/status/clients.js";
-import { isMisdirected } from "../../model/status/legacy-text.js";
-import { currentFaults } from "../../model/status/readiness.js";
 import { claimsOf } from "../leases/agent-faults.js";
 import type { FailureAges } from "../views/failure-ages.js";
 import type { Observer } from "../views/observer.js";
-import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
+import { Misdirection } from "./misdirection.js";
 import { stoppedText, whatEndsLeave } from "./stopped-text.js";
 
 export interface PartEvidence {
@@ -32,6 +30,8 @@ export interface PartEvidence {
   /** A clause about it. That of a failing database has no subject, and `database` is the site that lacks writes. */
   readonly text: string;
   readonly database?: SiteId;
+  /** The part itself works, and is unknown only because clients may be sent elsewhere. */
+  readonly mayBeBypassed?: true;
   /** A database's agent has seen a storage error. */
   readonly isStorage?: boolean;
   /** How long the failure has lasted, if an agent has measured that. Unit: ms. */
@@ -63,18 +63,16 @@ export class ServiceParts {
   readonly #detector: Pick<Detector, "ownProbes" | "failsafesHeard">;
   readonly #data: DataWatch;
   readonly #failureAges: FailureAges;
-  readonly #preflights: Pick<PreflightSchedule, "faultsOf">;
+  readonly #misdirection: Misdirection;
   /** By agent: its latest report, direct or relayed. */
   readonly #heard = new Map<string, Heard>();
-  /** The groups with a name that led elsewhere when they were last looked at. */
-  readonly #misdirected = new Set<string>();
 
   constructor(context: WitnessContext, { detector, data, failureAges, preflights }: Observer) {
     this.#context = context;
     this.#detector = detector;
     this.#data = data;
     this.#failureAges = failureAges;
-    this.#preflights = preflights;
+    this.#misdirection = new Misdirection(context, preflights);
   }
 
   onReport(report: AgentReport): void {
@@ -88,6 +86,7 @@ export class ServiceParts {
   /** The parts that the group has. The first that fails is the cause of the others' failures. */
   of(group: GroupConfig, state: GroupState, hasLeader: boolean): readonly PartEvidence[] {
     const { config, witnesses } = this.#context.state;
+    if (group.route.length > 0) this.#misdirection.follow(state);
     const reached = state.routed?.site ?? state.ticket.site ?? state.observed?.site ?? null;
     const at = (site: SiteId): readonly PartEvidence[] => {
       const verdict = hasLeader && config ? evaluateSite(config, group, site, witnesses, state) : undefined;
@@ -140,7 +139,7 @@ export class ServiceParts {
     const claims = agents.flatMap((agent) => this.#claimOf(agent, group.id) ?? []);
     const open = claims.filter(({ serving, ungated }) => serving !== null || ungated === true);
     if (open.length >= (needsOneAgent(group, site) ? 1 : agents.length))
-      return this.#misdirection(state) ?? works(`the gate at ${site} is open`);
+      return this.#ifReached(state, `the gate at ${site} is open`);
     if (open.length > 0) return unknown(`only some of the hosts at ${site} are known to let clients in`);
     const successor = this.#successor(place);
     if (successor !== undefined) return unknown(`site ${successor} has taken over from ${site}`);
@@ -150,24 +149,10 @@ export class ServiceParts {
     return fails(stoppedText(this.#context, group, site, facts));
   }
 
-  /** Clients may reach another site, and another gate: the first route is yet to be set, or somebody has changed it. */
-  #misdirection(state: GroupState): Evidence | undefined {
-    if (state.observed !== undefined) return undefined;
-    const route = state.plan?.steps.find(({ step }) => step === "route");
-    if (state.routed === null && route !== undefined && route.status !== "done")
-      return unknown(`the traffic of ${state.id} has not been moved to its primary yet`);
-    const isLogged = Object.values(this.#context.state.witnesses).some(
-      ({ stale, preflights = {} }) =>
-        !stale && currentFaults(lookup(preflights, state.id), state).some(isMisdirected),
-    );
-    // Without a leader, no finding reaches the log.
-    const isReported = isLogged || this.#preflights.faultsOf(state).some(isMisdirected);
-    // A new plan outdates the findings, but only its route step corrects the name.
-    const isFound =
-      isReported || (this.#misdirected.has(state.id) && route !== undefined && route.status !== "done");
-    if (isFound) this.#misdirected.add(state.id);
-    else this.#misdirected.delete(state.id);
-    return isFound ? unknown(`a name of ${state.id} does not point to its primary`) : undefined;
+  /** What works at the site helps only the clients that are sent there. */
+  #ifReached(state: GroupState, text: string): Evidence {
+    const why = this.#misdirection.why(state);
+    return why === undefined ? works(text) : { ...unknown(why), mayBeBypassed: true };
   }
 
   /** False if the agent has left the group for good, or has not been started for it yet. */
@@ -241,7 +226,7 @@ export class ServiceParts {
       const own = this.#detector.ownProbes(this.#context.state, group).find((one) => one.site === site);
       const hasAllChecks = primaryChecks(group, site).length === 0 || isServiceExpected(state, site);
       return own?.opinion === "up" && runningPlan(state) === null && hasAllChecks
-        ? works(`the checks of ${site} pass at ${this.#context.self}`)
+        ? this.#ifReached(state, `the checks of ${site} pass at ${this.#context.self}`)
         : unknown(`${this.#context.self} hears no leader, and cannot tell whether ${site} serves`);
     }
     const agents = agentsAt(group, site).map((agent) => targetKey(group.id, site, agentTarget(agent)));
@@ -261,7 +246,7 @@ export class ServiceParts {
         `Pointsman has stopped ${group.id} at ${site} for a switch to ${state.plan?.to}, which has not succeeded: see \`pointsman explain ${group.id}\``,
       );
     return checks.every((one) => one.verdict === "up") && checks.length + agents.length > 0
-      ? (this.#misdirection(state) ?? works(`the checks of ${site} pass`))
+      ? this.#ifReached(state, `the checks of ${site} pass`)
       : unknown(`no majority sees the checks of ${site} pass`);
   }
 }

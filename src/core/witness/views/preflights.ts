@@ -158,10 +158,9 @@ export class PreflightSchedule {
     for (const id of this.#schedules.keys()) this.#detector.touch(id);
   }
 
-  /** What this witness's last check found, unless a switch has begun since. */
-  faultsOf({ id, lastEpoch }: GroupState): readonly Fault[] {
-    const found = this.#schedules.get(id)?.found;
-    return found?.epoch === lastEpoch ? found.faults : [];
+  /** What this witness's last check of the group found, and under which epoch. */
+  lastResultOf(id: string): Pick<Preflight, "faults" | "epoch"> | undefined {
+    return this.#schedules.get(id)?.found ?? undefined;
   }
 
   /** The group's entry in the view: one report, or none if there is nothing to report. */
