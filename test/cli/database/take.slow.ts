@@ -157,6 +157,16 @@ scene(
   },
 );
 
+scene("PostgreSQL", "what cannot be compared is named", async (a, b, { port, data, unit }) => {
+  await a.run(`printf '%s\\n' 'shared_preload_libraries = auto_explain' 'auto_explain.log_analyze = on' >> /etc/postgresql/15/shop/postgresql.conf
+  systemctl restart ${unit}; mkdir ${data}/pgsql_tmp.pgsql_tmp.profile`);
+  assert.match(await a.take(port, "yes"), /warning: .*could not be saved, so a standby/);
+  assert.match(await b.take(port, a.read(SECRET).trim(), "yes"), /warning: .* were not compared/);
+  await a.run(`rmdir ${data}/pgsql_tmp.pgsql_tmp.profile`);
+  assert.doesNotMatch(await a.take(port), /could not be saved/);
+  assert.match(await b.take(port), /could not be compared.*\s+auto_explain\.log_analyze = on/);
+});
+
 /** What SUSE's script does: it finds the directory in /etc/sysconfig, and fills an empty one. */
 const SUSE_SCRIPT = `#!/bin/sh -e
 . /etc/sysconfig/postgresql; eval "data=$POSTGRES_DATADIR"; PATH=/usr/lib/postgresql15/bin:$PATH

@@ -189,6 +189,23 @@ paired("a profile that cannot be read does not pass for an equal one", async ({ 
   assert.equal(await cautionsOf(b), "");
 });
 
+alone("a primary reports a profile that it cannot bring up to date", async ({ a }) => {
+  await a.lead();
+  await upkeep(a);
+  const draft = `${a.data}/pgsql_tmp.pgsql_tmp.profile`;
+  mkdirSync(draft);
+  await a.sql("ALTER SYSTEM SET lock_timeout = '9s'", RELOAD);
+  const isReported = async (): Promise<boolean> => {
+    await a.database.read();
+    return /could not be saved, so a standby .*pgsql_tmp\.profile/.test(await cautionsOf(a));
+  };
+  await a.reopen();
+  await until("the failure is reported", isReported);
+  rmSync(draft, { recursive: true });
+  await until("the next try succeeds", async () => !(await isReported()), { everyMs: 1000 });
+  assert.match(readFileSync(`${a.data}/pgsql_tmp.profile`, "utf8"), /"lock_timeout":"9s"/);
+});
+
 paired("settings and standby.signal are put back before a reload or a start needs them", async ({ a, b }) => {
   await a.must({ kind: "sync", sites: [b.id] });
   await a.sql("ALTER SYSTEM RESET ALL");

@@ -1,6 +1,6 @@
 /** An operator's everyday changes to a managed server: its limits, a typo in its files, a missing package. */
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { LIMITS } from "../../../src/kinds/databases/postgresql/requirements.js";
 import { until } from "../../support/until.js";
 import type { Site } from "./postgresql.fixture.js";
@@ -161,6 +161,10 @@ alone("files that cannot be checked do not pass", async ({ a }) => {
   );
   await a.pgCtl("stop");
   assert.equal(await configFaults(a), "");
+  // A link to itself cannot be read, even by root. It might have had a disabled line.
+  symlinkSync("loop.conf", `${a.data}/loop.conf`);
+  configure(a, "include_if_exists 'loop.conf'\n");
+  assert.match(await configFaults(a), /^the configuration files could not be checked: .*loop\.conf/);
 });
 
 alone("a file that keeps the server from reloading or starting is named in the failure", async ({ a }) => {

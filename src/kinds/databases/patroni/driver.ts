@@ -188,7 +188,7 @@ export class Patroni extends Driver implements Database {
 
   async check(): Promise<readonly HostFault[]> {
     const faults = await check(this.#member, this.#config, this.#reader.session);
-    return [...(await configFaults(this.#member, this.#reader.session)), ...faults];
+    return [...(await configFaults(this.#member, this.#reader.session)), ...faults, ...this.#profile.faults];
   }
 
   describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {

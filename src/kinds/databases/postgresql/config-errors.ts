@@ -59,22 +59,28 @@ function fault(message: string, blocks = false): HostFault {
 
 /** Call this after the other checks: it uses `sql` only if they have left it open. Never rejects. */
 export async function configFaults(files: Installation, sql: Session): Promise<HostFault[]> {
-  const unchecked = async ({ message }: Error): Promise<HostFault[]> =>
-    (await exists(files.path("postmaster.pid")).catch(() => true))
-      ? [fault(`the configuration files could not be checked: ${message}`)]
-      : [];
-  // The other checks report a server or a file that cannot be read. The second try is for one that was restarting.
+  const unlessStopped = async (error: Error): Promise<HostFault[]> =>
+    (await exists(files.path("postmaster.pid")).catch(() => true)) ? unchecked(error) : [];
+  // The other checks report a server that cannot be read. The second tries are for a restart or a rejoin.
   const find = (): Promise<HostFault[]> => errorFaults(files, sql);
-  const faults = sql.isOpen ? await find().catch(find).catch(unchecked) : [];
-  const stored = await readConfiguration(files).catch(() => null);
-  const disabled = stored?.main.get(DISABLED) ?? stored?.auto.get(DISABLED);
-  if (disabled !== undefined)
-    faults.push(
-      fault(
-        `the agent has disabled a line of ${disabled.file}, whose error kept PostgreSQL from reloading: replace the comment that begins with \`${DISABLED.trim()}\` with the correct line`,
-      ),
-    );
-  return faults;
+  const faults = sql.isOpen ? await find().catch(find).catch(unlessStopped) : [];
+  const remind = (): Promise<HostFault[]> => disabledFaults(files);
+  return [...faults, ...(await remind().catch(remind).catch(unchecked))];
+}
+
+function unchecked({ message }: Error): HostFault[] {
+  return [fault(`the configuration files could not be checked: ${message}`)];
+}
+
+async function disabledFaults(files: Installation): Promise<HostFault[]> {
+  const { main, auto } = await readConfiguration(files);
+  const disabled = main.get(DISABLED) ?? auto.get(DISABLED);
+  if (disabled === undefined) return [];
+  return [
+    fault(
+      `the agent has disabled a line of ${disabled.file}, whose error kept PostgreSQL from reloading: replace the comment that begins with \`${DISABLED.trim()}\` with the correct line`,
+    ),
+  ];
 }
 
 async function errorFaults(files: Installation, sql: Session): Promise<HostFault[]> {

@@ -123,7 +123,7 @@ export class Postgresql extends Driver implements Database {
 
   async check(isSynchronous: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
     const faults = await check(this.#server, this.#reader.session, isSynchronous, isFirst);
-    return [...(await configFaults(this.#server, this.#reader.session)), ...faults];
+    return [...(await configFaults(this.#server, this.#reader.session)), ...faults, ...this.#profile.faults];
   }
 
   describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {

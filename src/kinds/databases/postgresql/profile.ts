@@ -5,6 +5,7 @@
  * directory, so the primary's agent keeps a profile there, without secrets, and each standby's agent compares its own.
  */
 import type { DataFacts } from "../../../core/model/database/data.js";
+import type { HostFault } from "../../../core/model/status/readiness.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { type AccessFiles, type AccessLines, readAccessLines } from "./hba-files.js";
 import { SECRET_OPTIONS } from "./hba-rule.js";
@@ -73,21 +74,32 @@ export async function readProfile(server: Server): Promise<Required<Profile>> {
   return { ...profile, access: await readAccessLines(server, files) };
 }
 
-/** For the guided setup, so that a standby can compare itself before the primary is managed. */
-export async function writeProfile(server: Server): Promise<void> {
-  await server.write(FILE, JSON.stringify(await readProfile(server)));
+/** For the guided setup, so that a standby can compare itself before the primary is managed. Returns warnings. */
+export async function writeProfile(server: Server): Promise<string[]> {
+  try {
+    await server.write(FILE, JSON.stringify(await readProfile(server)));
+    return [];
+  } catch (error) {
+    return [`warning: ${whyUnwritten(error as Error)}`];
+  }
+}
+
+function whyUnwritten({ message }: Error): string {
+  return `this server's access rules and settings could not be saved, so a standby may not see how it differs: ${message}`;
 }
 
 export class ProfileUpkeep {
   readonly #server: Server;
   #unwritten: string | null = null;
   #lookAtMs = 0;
+  #failure: Error | null = null;
 
   constructor(server: Server) {
     this.#server = server;
   }
 
   onRead(facts: DataFacts): DataFacts {
+    if (facts.role !== "primary") this.#failure = null;
     // Commits are held during a switch, which must not be slowed down.
     if (facts.role !== "primary" || facts.holdsCommits) return facts;
     // The check reports a profile that cannot be read.
@@ -95,9 +107,22 @@ export class ProfileUpkeep {
     return this.#unwritten === null ? facts : { ...facts, needsUpkeep: true };
   }
 
+  /** A standby cannot tell an outdated profile from a current one, so the primary has to report it. */
+  get faults(): HostFault[] {
+    if (this.#failure === null) return [];
+    return [{ code: "database_caution", message: whyUnwritten(this.#failure), blocks: false }];
+  }
+
   async #look(): Promise<void> {
     this.#lookAtMs = performance.now() + LOOK_EVERY_MS;
     const profile = JSON.stringify(await readProfile(this.#server));
+    this.#failure = await this.#refresh(profile).then(
+      () => null,
+      (error: Error) => error,
+    );
+  }
+
+  async #refresh(profile: string): Promise<void> {
     const written = await this.#server.text(FILE);
     this.#unwritten = written === null ? profile : null;
     // No job runs while the group only observes, but the profile that `join` has written must not become outdated.

@@ -24,28 +24,36 @@ export async function clientNeeds(
     ({ text, why }) =>
       `warning: only site ${serving} admits \`${text}\`${why === undefined ? "" : ` (${why})`}. That needs more than can be copied, such as a password or a certificate: set it up here yourself`,
   );
-  const settings = await otherSettings(server, options, theirs.written ?? {});
-  if (settings.length > 0)
+  const { differing, unknown } = await compareSettings(server, options, theirs.written ?? {});
+  if (differing.length > 0)
     notes.push(
       `These settings of site ${serving} have other values here, and are not copied, because they may depend on the host:`,
-      ...settings.map((line) => `  ${line}`),
+      ...differing,
+    );
+  if (unknown.length > 0)
+    notes.push(
+      `warning: these settings of site ${serving} could not be compared, because this server does not know them, or refuses their values:`,
+      ...unknown,
     );
   return { logins: lines, notes };
 }
 
-async function otherSettings(
+/** The lines of `theirs` that have another value here, and those that this server cannot evaluate. */
+async function compareSettings(
   server: Server,
   options: readonly string[],
   theirs: Settings,
-): Promise<string[]> {
-  const lines: string[] = [];
+): Promise<Record<"differing" | "unknown", string[]>> {
+  const [differing, unknown]: [string[], string[]] = [[], []];
   for (const [name, value] of Object.entries(theirs)) {
     // The server converts both values to one unit. It may not know an extension's setting, or a locale.
     const read = (...more: string[]): Promise<string | null> =>
       server.configured(name, [...options, ...more]).catch(() => null);
     const ours = await read();
-    if (ours === null || (ours !== value && ours !== (await read("-c", `${name}=${value}`))))
-      lines.push(`${name} = ${/^\w+$/.test(value) ? value : quoted(value)}`);
+    const wanted = ours === null || ours === value ? ours : await read("-c", `${name}=${value}`);
+    const line = `  ${name} = ${/^\w+$/.test(value) ? value : quoted(value)}`;
+    if (wanted === null) unknown.push(line);
+    else if (wanted !== ours) differing.push(line);
   }
-  return lines;
+  return { differing, unknown };
 }

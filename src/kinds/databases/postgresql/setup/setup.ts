@@ -130,10 +130,13 @@ async function atPrimary(server: Server, task: Task): Promise<Changes> {
   const verifier = verifierOf(password, stored);
   const statements = (await unmetGrants(USER, sql, verifier)).map((one) => `${one.sql};`);
   if (stored !== "" && stored !== verifier) statements.push(`ALTER ROLE ${USER} PASSWORD '${verifier}';`);
-  // The check reports a profile that cannot be made.
-  await writeProfile(server).catch(() => {});
+  const notes = await writeProfile(server);
   const needs = await reconfigure(server, task, settings, {});
-  return { ...needs, lines: [...withInput(await psqlOf(server, settings), statements), ...needs.lines] };
+  return {
+    ...needs,
+    lines: [...withInput(await psqlOf(server, settings), statements), ...needs.lines],
+    notes,
+  };
 }
 
 async function atStandby(server: Server, task: Task): Promise<Changes> {
