@@ -4,8 +4,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
-import { hasClientCheck } from "../../src/cli/follow/refused-clients.js";
+import { hasClientCheck, warnUnlessServed } from "../../src/cli/follow/refused-clients.js";
+import { AdminClient } from "../../src/client/admin-client.js";
+import { AdminError } from "../../src/client/error.js";
 import { clientKey } from "../../src/core/model/status/clients.js";
+import type { Cli } from "../../src/text/terminal.js";
 import { MAIN } from "./command.js";
 import { cluster } from "./simulated-cluster.js";
 
@@ -41,6 +44,21 @@ test("a switchover after which the client check fails warns, and prints the way 
     stderr,
     /warning: clients .* at b: .*client check.*\nTo move it back: pointsman switchover shop --to a --wait/,
   );
+});
+
+test("a move is not taken for served if no witness answers afterwards", async (context) => {
+  const { address, command, report } = await withTtl(context, 2);
+  await command("switchover shop --to b --wait");
+  const client = new AdminClient({ address });
+  context.mock.method(client, "status", () =>
+    Promise.reject(new AdminError("unreachable", "unreachable", "")),
+  );
+  const notes: string[] = [];
+  const cli: Pick<Cli, "note"> = { note: (text) => notes.push(text) };
+  await warnUnlessServed(client, report().group.plan ?? assert.fail(), 1000, cli as Cli);
+  assert.deepEqual(notes, [
+    "warning: no witness says whether clients are served. See `pointsman status shop`",
+  ]);
 });
 
 test("a client check without a result is still waited for, and a group without one is not", () => {
