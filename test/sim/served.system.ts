@@ -155,6 +155,17 @@ scenario("a restored cluster pages when its database has gone back in time", (se
   story.isPaged("gate");
 });
 
+scenario("the hold of a restore excuses no read-only database after the resume either", (seed) => {
+  const scene = new DataScene(seed, "none", SHAPE).settlesAt("a");
+  const story = new Story(scene);
+  scene.jobs("a").faults.set("promote", "fails");
+  scene.replaceCluster(scene.state);
+  scene.host("b-1").powerOff();
+  scene.world.run(5000);
+  scene.resume();
+  story.isPagedSoon("gate");
+});
+
 scenario("a read-only database that accepts the client check pages without a leader", (seed) => {
   const scene = new DataScene(seed, "none", { ...SHAPE, client: true }).settlesAt("a");
   const story = new Story(scene);

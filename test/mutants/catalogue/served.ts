@@ -117,4 +117,11 @@ export const SERVED: readonly Mutant[] = [
     "on a lossy path too",
     witness("status/service-parts", "if (failed !== undefined) {", "if (failed?.answer !== undefined) {"),
   ),
+  bug(
+    "NS15",
+    "a resume turns the hold of a restore into an excuse",
+    "S7 NotServedIsTold",
+    "after the resume either",
+    witness("status/client-status", 'else if (mode === "hold")', "else"),
+  ),
 ];

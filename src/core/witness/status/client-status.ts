@@ -64,6 +64,8 @@ export class ClientStatuses {
   readonly #timers = new OutageTimers();
   /** In a large cluster: the groups without a `client` check that were served at their last turn. */
   readonly #served = new Map<string, ClientStatus>();
+  /** The groups whose last hold was that of a restore, a takeover or a leave. */
+  readonly #heldUnasked = new Set<string>();
   #turn = 0;
   #silentMs = 0;
   #countedAtMonoMs = Number.NEGATIVE_INFINITY;
@@ -135,7 +137,7 @@ export class ClientStatuses {
   #beginning(evidence: Evidence): Omit<ClientsCommand, "kind" | "group"> | undefined {
     const { group, failure } = evidence;
     const { state, monoMs } = this.#context;
-    const byCheck = this.#isRestarting(group, evidence.state) ? undefined : this.#majority(group, "down");
+    const byCheck = this.#isRestarting(group) ? undefined : this.#majority(group, "down");
     if (failure === undefined || !(byCheck !== undefined || this.#hasLasted(evidence))) return byCheck;
     const cause = causeOf(failure, evidence.state);
     if (cause.part !== undefined && logVersionOf(state) < SERVICE_PARTS_VERSION) return byCheck;
@@ -243,6 +245,7 @@ export class ClientStatuses {
     const { config, groups } = this.#context.state;
     const [group, state] = [config === null ? undefined : findGroup(config, id), lookup(groups, id)];
     if (group === undefined || state === undefined) return undefined;
+    this.#noteHold(state);
     const parts = this.parts.of(group, state, this.#hasLeader);
     const checked = this.#votes.of(id, this.#isAlone);
     // A site's check may be wrong, or stricter than its clients, so a passing `client` check leaves the matter open.
@@ -276,12 +279,19 @@ export class ClientStatuses {
       if (Math.min(failingMs, movingMs) < PLANNED_MS) return plan.kind === "initial" ? "start" : "move";
     }
     const isStopped = failure?.part === "gate" && !this.#hasLeader;
-    return !isStopped && this.#isRestarting(group, state) ? "restart" : undefined;
+    return !isStopped && this.#isRestarting(group) ? "restart" : undefined;
   }
 
   /** A restore, a takeover and a leave hold the group too, but nobody has asked for that to restart a database. */
-  #isRestarting(group: GroupConfig, { ticket, leave }: GroupState): boolean {
-    return ticket.unconfirmed !== true && leave === undefined && this.#observer.restarts.isRestarting(group);
+  #noteHold({ id, mode, ticket, leave }: GroupState): void {
+    const isAsked = ticket.unconfirmed !== true && leave === undefined;
+    if (!isAsked) this.#heldUnasked.add(id);
+    else if (mode === "hold") this.#heldUnasked.delete(id);
+  }
+
+  /** A restart outlasts its hold, so the last hold counts also after a resume. */
+  #isRestarting(group: GroupConfig): boolean {
+    return !this.#heldUnasked.has(group.id) && this.#observer.restarts.isRestarting(group);
   }
 
   get #hasLeader(): boolean {
