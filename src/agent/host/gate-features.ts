@@ -1,9 +1,9 @@
 /** What nftables can do on this host, detected with a transaction that undoes its own changes. */
 import type { GroupResources } from "../../config/host-config.js";
+import { isTimeout, retryLost } from "../../io/exec/kept-process.js";
 import { isNotInPath } from "../../io/exec/search-path.js";
 import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
-import { isTimeout, retryLost } from "./kept-process.js";
 import { NftShell, oneLine } from "./nft-shell.js";
 
 const TRIAL = "pointsman-trial";

@@ -21,6 +21,7 @@ import { randomInt } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
+import { isTimeout, retryLost } from "../../io/exec/kept-process.js";
 import { type AdoptedGate, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
 import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
 import { holdBack, type Spared } from "./drain-rules.js";
@@ -35,7 +36,6 @@ import {
   tableName,
 } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
-import { isTimeout, retryLost } from "./kept-process.js";
 import { kernelWallMs } from "./kernel-clock.js";
 import { NftShell, oneLine } from "./nft-shell.js";
 import { hostMs } from "./route.js";

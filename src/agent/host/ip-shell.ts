@@ -6,10 +6,11 @@
  *
  * Never send `link show`: after it, `addr show` lists no addresses for the rest of the process.
  */
+
+import { KeptProcess, type ProcessLost } from "../../io/exec/kept-process.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { batches, oneAtATime, type Waiting } from "./batches.js";
 import { HostError } from "./host-error.js";
-import { KeptProcess, type ProcessLost } from "./kept-process.js";
 import { isNotStarted, noTool, toolFailed } from "./tools.js";
 
 export const IP_ARGS: readonly string[] = ["-force", "-json", "-batch", "-"];

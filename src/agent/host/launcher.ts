@@ -4,9 +4,10 @@
  * Forking the agent blocks it for milliseconds, which would delay an announcement, and with many addresses the renewal
  * of leases. Programs that are requested together run side by side in one shell.
  */
+
+import { KeptProcess, type KeptProgram, type ProcessLost } from "../../io/exec/kept-process.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { batches, type Waiting } from "./batches.js";
-import { KeptProcess, type KeptProgram, type ProcessLost } from "./kept-process.js";
 import { isNotStarted, noTool, type Tool, toolFailed } from "./tools.js";
 
 export type ToolCommand = readonly [Tool | "ss", ...string[]];

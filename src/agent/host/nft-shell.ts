@@ -8,8 +8,8 @@
  */
 import { randomUUID } from "node:crypto";
 import { rm, writeFileSync } from "node:fs";
+import { KeptProcess, type KeptProgram } from "../../io/exec/kept-process.js";
 import { NFT_ANSWER_MAX, NFT_MS_MAX } from "../../io/limits/host.js";
-import { KeptProcess, type KeptProgram } from "./kept-process.js";
 
 const NFT: KeptProgram = {
   command: "nft -i",

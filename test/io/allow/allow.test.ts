@@ -132,11 +132,11 @@ test("programs are started, and secrets read, only where the guard stands", () =
   assert.deepEqual(having(/"node:child_process"/), [
     // The programs of a database come from the agent's own file, here and below.
     "agent/database-guard.ts",
-    "agent/host/kept-process.ts",
     // It starts only this program.
     "agent/reload.ts",
     "config/load-in-child.ts",
     "config/service-user.ts",
+    "io/exec/kept-process.ts",
     "io/exec/run-command.ts",
     "kinds/databases/postgresql/session.ts",
   ]);

@@ -10,8 +10,8 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { baseEnvironment } from "../../io/exec/run-command.js";
-import { SLOW_TOOL_MS_MAX } from "../../io/limits/host.js";
+import { SLOW_TOOL_MS_MAX } from "../limits/host.js";
+import { baseEnvironment } from "./run-command.js";
 
 /** Programs keep a history or leak memory, so each is replaced after this much input. Unit: characters. */
 const INPUT_MAX = 2_000_000;
