@@ -1,12 +1,15 @@
 /**
  * `npm run bench -- postgresql`: outages, lost writes and overlap of PostgreSQL under this build, the latest release
- * and Patroni. Each gets the network, servers and writers of `npm run bench -- data`.
+ * and Patroni, and with a bare script as the floor. Each gets the network, servers and writers of
+ * `npm run bench -- data`.
  * Needs root, the git history, and what .ci/long installs. Lists take commas.
  *
- *   --contestants NAMES  this, release, patroni, patroni-fastest (default: all)
+ *   --contestants NAMES  this, release, floor, patroni, patroni-fastest (default: all)
  *   --modes NAMES        sync (`loss: none`, or Patroni's `synchronous_mode`), async (default: both)
  *   --faults NAMES       a wrong name lists them (default: all)
  *   --plays N            of each fault (default 3)
+ *   --guided             each build has the settings that its own guided setup writes, not `confirm: 300ms`
+ *   --warm-up SECONDS    the wait before contestants that take turns begin (default 120)
  *
  * The last line is one JSON object. Exit code 1: under this build two servers acknowledged writes at once, or a write
  * was lost that its mode protects. POINTSMAN_E2E_KEEP names a folder for the logs.
@@ -23,6 +26,7 @@ import { installReleased, LATEST } from "../upgrade/released.js";
 import { chosen, count, refuse, say } from "./options.js";
 import type { Contestant } from "./postgresql/contestant.js";
 import { FAULTS, type Play, play } from "./postgresql/faults.js";
+import { FLOOR_FAULTS, Floor } from "./postgresql/floor.js";
 import { PATRONI, PATRONI_SETTINGS, Patroni } from "./postgresql/patroni.js";
 import { startPointsman } from "./postgresql/pointsman.js";
 
@@ -32,6 +36,14 @@ interface Entry {
   readonly start: (isSynchronous: boolean) => Promise<Contestant>;
   /** The interval of its slowest timer, over which the faults are spread. Unit: ms. */
   readonly periodMs: number;
+  /** The faults that it handles. Default: all. */
+  readonly faults?: readonly string[];
+}
+
+function pointsman(root: () => string): Entry {
+  const start = (isSynchronous: boolean): Promise<Contestant> =>
+    startPointsman(root(), BIN, isSynchronous, values.guided);
+  return { start, periodMs: 1000 };
 }
 
 function patroni(name: keyof typeof PATRONI_SETTINGS): Entry {
@@ -40,28 +52,34 @@ function patroni(name: keyof typeof PATRONI_SETTINGS): Entry {
 }
 
 const CONTESTANTS: Readonly<Record<string, Entry>> = {
-  this: { start: (isSync) => startPointsman(THIS, BIN, isSync), periodMs: 1000 },
-  release: { start: (isSync) => startPointsman(installReleased(LATEST).root, BIN, isSync), periodMs: 1000 },
+  this: pointsman(() => THIS),
+  release: pointsman(() => installReleased(LATEST).root),
+  floor: { start: (isSync) => Floor.start(BIN, isSync), periodMs: 1000, faults: FLOOR_FAULTS },
   patroni: patroni("default"),
   "patroni-fastest": patroni("fastest"),
 };
 
 /** Those of a heat take turns, because a machine's speed drifts by more than two builds differ. */
-const HEATS: readonly (readonly string[])[] = [["this", "release"], ["patroni"], ["patroni-fastest"]];
-
-/** Two new clusters would fill the machine, while Node.js compiles their hot code. Unit: ms. */
-const SETTLE_MS = 120_000;
+const HEATS: readonly (readonly string[])[] = [
+  ["this", "release", "floor"],
+  ["patroni"],
+  ["patroni-fastest"],
+];
 
 const values = readOptions(import.meta.url, {
   contestants: { type: "string" },
   modes: { type: "string" },
   faults: { type: "string" },
   plays: { type: "string", default: "3" },
+  guided: { type: "boolean" },
+  "warm-up": { type: "string", default: "120" },
 });
 const names = chosen("contestants", values.contestants, Object.keys(CONTESTANTS));
 const modes: string[] = chosen("modes", values.modes, ["sync", "async"]);
 const faults = chosen("faults", values.faults, Object.keys(FAULTS));
 const plays = count("plays", values.plays);
+/** Two new clusters would fill the machine, while Node.js compiles their hot code. */
+const warmUpMs = 1000 * count("warm-up", values["warm-up"]);
 const hasPatroni = names.some((name) => name.startsWith("patroni"));
 const obstacle = netnsAvailable() ?? (hasPatroni && skipWithout(PATRONI, "etcd"));
 if (obstacle !== false) refuse(`cannot measure here: ${obstacle}`);
@@ -79,9 +97,11 @@ async function measure(mode: string, heat: readonly (readonly [string, Entry])[]
   try {
     for (const [name, entry] of heat)
       running.push({ ...entry, name, one: await entry.start(mode === "sync") });
-    if (running.length > 1) await sleep(SETTLE_MS);
+    if (running.length > 1) await sleep(warmUpMs);
     for (const [fault, cause] of Object.entries(FAULTS).filter(([name]) => faults.includes(name))) {
-      const players = running.map((each) => ({ ...each, played: [] as Play[] }));
+      const players = running
+        .filter((each) => each.faults?.includes(fault) ?? true)
+        .map((each) => ({ ...each, played: [] as Play[] }));
       for (let at = 0; at < plays; at++)
         for (const { name, one, periodMs, played } of at % 2 === 0 ? players : players.toReversed()) {
           played.push(await play(one, cause, ((at + 0.5) / plays) * periodMs));
@@ -98,14 +118,29 @@ async function measure(mode: string, heat: readonly (readonly [string, Entry])[]
   }
 }
 
-function rowOf({ mode, fault, contestant, plays: all }: Result): string[] {
-  const outages = all.map(({ outageMs }) => outageMs);
+function outagesOf({ plays: all }: Result): number[] {
+  return all.map(({ outageMs }) => outageMs);
+}
+
+/** Its median outage, divided by the release's. Empty if the release did not play. */
+function ratioOf(result: Result): string {
+  const base = results.find(
+    ({ mode, fault, contestant }) =>
+      contestant === "release" && mode === result.mode && fault === result.fault,
+  );
+  if (base === undefined || base === result) return "";
+  return (median(outagesOf(result)) / median(outagesOf(base))).toFixed(2);
+}
+
+function rowOf(result: Result): string[] {
+  const { mode, fault, contestant, plays: all } = result;
+  const outages = outagesOf(result);
   const overlaps = all.flatMap(({ overlapMs }) => overlapMs ?? []);
   const most = (field: "lostOutside" | "lostInside"): string =>
     String(Math.max(...all.map((one) => one[field])));
   return [
     ...[mode, fault, contestant, String(median(outages)), `${Math.min(...outages)}-${Math.max(...outages)}`],
-    ...[most("lostOutside"), most("lostInside")],
+    ...[ratioOf(result), most("lostOutside"), most("lostInside")],
     overlaps.length === 0 ? "none" : `${Math.max(...overlaps)} ms, in ${overlaps.length} of ${all.length}`,
   ];
 }
@@ -129,7 +164,17 @@ for (const mode of modes)
     );
 
 const rank = ({ mode, fault }: Result): number => modes.indexOf(mode) * faults.length + faults.indexOf(fault);
-const heading = ["", "", "", "outage, ms", "range", "most rows lost: outside", "inside", "overlap"];
+const heading = [
+  "",
+  "",
+  "",
+  "outage, ms",
+  "range",
+  `/ ${LATEST.version}`,
+  "most rows lost: outside",
+  "inside",
+  "overlap",
+];
 console.log(columns([heading, ...results.toSorted((a, b) => rank(a) - rank(b)).map(rowOf)]).join("\n"));
 const broken = results.filter(isBroken).map(({ mode, fault }) => `${mode}, ${fault}`);
 console.log(JSON.stringify({ release: LATEST.version, results, broken }));

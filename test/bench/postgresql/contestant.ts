@@ -11,6 +11,8 @@ export interface Contestant {
   settle(): Promise<HostName>;
   /** Asks for a planned move. */
   moveTo(site: HostName): Promise<void>;
+  /** Replaces a plain kill, for a contestant that must be told of it. */
+  killServer?(site: HostName): Promise<void>;
   /** Signals the process that manages a site's server. */
   signalManager(site: HostName, signal: NodeJS.Signals): void;
   /** The ends of the logs, for when something went wrong. */

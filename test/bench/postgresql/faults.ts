@@ -27,10 +27,11 @@ function cutOff(victim: keyof Roles, hasClients: boolean): Fault {
 }
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
-  async "server-killed"({ servers, writers }, { primary }) {
-    servers[primary].kill();
+  async "server-killed"(one, { primary }) {
+    if (one.killServer) await one.killServer(primary);
+    else one.servers[primary].kill();
     // A restart in place counts as well as a failover.
-    await writers.servedAnywhere();
+    await one.writers.servedAnywhere();
   },
   async switchover(one, { standby }) {
     await one.moveTo(standby);

@@ -10,7 +10,7 @@ import type { SiteData } from "../../../../src/core/model/database/data.js";
 import type { AuditRecord } from "../../../../src/core/model/state.js";
 import { until } from "../../../support/until.js";
 import { THIS } from "../../../upgrade/packages.js";
-import { Deployment, PLACE, PLACES, type Place, THIRD_SITE } from "../tickets/deployment.js";
+import { Deployment, PLACE, PLACES, type Place, THIRD_SITE, type Written } from "../tickets/deployment.js";
 import { HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
@@ -30,6 +30,8 @@ export interface Setup {
   readonly hasThirdSite?: boolean;
   /** Further keys of the group. */
   readonly group?: object;
+  /** Has the last word on the witnesses' file. */
+  readonly edit?: (document: Written) => void;
   /** Starts the receivers, and returns the `notify` of the witnesses' file. */
   readonly notify?: (network: TicketsNetwork) => Promise<object>;
   /** Each database shares a small disk with its agent. */
@@ -122,6 +124,7 @@ export class DataScene {
           ...setup.group,
           ...(setup.sites && { sites: setup.sites(network) }),
         };
+        setup.edit?.(document);
       },
     });
     return new DataScene(on, kind, setup, servers);
