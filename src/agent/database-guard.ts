@@ -3,10 +3,13 @@
  *
  * Under systemd it is a transient unit, because everything in the agent's own unit dies with the agent. It reads the
  * deadline and the command from files, so a successor takes it over by writing those. Without them it does nothing.
+ *
+ * A standby has a spare guard, so that a promotion need not wait for a start. The spare sleeps until there is a
+ * deadline, or ends with its agent. It counts only once it has written its pid like any other guard.
  */
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostConfig } from "../config/host-config.js";
 import { baseEnvironment } from "../io/exec/run-command.js";
@@ -16,7 +19,15 @@ import { hasSystemd } from "./host/systemctl.js";
 import { tryTool } from "./host/tools.js";
 
 /** `$1` is the deadline's file. Sleeps are short because they do not count while the machine is suspended. */
-const SCRIPT = `echo $$ > "$1.pid" || exit
+const SCRIPT = `if [ ! -e "$1" ] && [ -e "$1.agent" ] && read -r agent < "$1.agent"; then
+  trap : USR1
+  echo $$ > "$1.spare" || exit 0
+  until [ -e "$1" ]; do
+    [ -e /proc/$agent ] && read -r pid < "$1.spare" && [ "$pid" = $$ ] || exit 0
+    sleep 1 & wait
+  done
+fi
+echo $$ > "$1.pid" || exit
 tries=0
 while [ $tries -lt 20 ] && read -r pid < "$1.pid" && [ "$pid" = $$ ]; do
   if ${hasTimeLeft('"$1"')}; then
@@ -35,7 +46,11 @@ done
 const PROPERTIES =
   "DefaultDependencies=no IgnoreOnIsolate=yes Restart=on-failure Nice=-10 OOMScoreAdjust=-1000";
 /** The wait for a new guard, which is also the pause before the next attempt. */
-const START = { tries: 300, pauseMs: 10 } as const;
+const START = { tries: 1500, pauseMs: 2 } as const;
+/** After so many pauses, a spare that has not woken is not waited for. */
+const WAKE_TRIES = 50;
+/** The pause between two starts of a spare. Unit: ms. */
+const PREPARE_EVERY_MS = 10_000;
 
 /** An agent's name is unique only within its network namespace. */
 function prefixOf({ cluster, agent }: HostConfig): string {
@@ -60,6 +75,7 @@ export class DatabaseGuard {
   readonly #group: string;
   #command = "";
   #starting: Promise<void> | null = null;
+  #prepareAtMs = 0;
 
   constructor(config: HostConfig, group: string) {
     this.#group = group;
@@ -81,28 +97,60 @@ export class DatabaseGuard {
     await this.#starting;
   }
 
-  /** Ends the guard, and any stop command under way, which could otherwise hit the database once it is a standby. */
-  dismiss(): void {
-    const pid = this.#pid();
-    for (const suffix of ["", ".pid", ".stop", ".sh"]) rmSync(this.deadline.file + suffix, { force: true });
-    try {
-      if (pid !== null) process.kill(-pid, "SIGTERM");
-    } catch {
-      // The guard has just exited.
-    }
+  /** Starts a spare, unless there is one, or a deadline. A failure only costs the next `set` its usual time. */
+  prepare(): void {
+    if (performance.now() < this.#prepareAtMs) return;
+    this.#prepareAtMs = performance.now() + PREPARE_EVERY_MS;
+    if (this.deadline.read() === null && this.#pid("spare") === null) this.#startSpare().catch(() => {});
   }
 
-  #pid(): number | null {
+  /** Ends the guard, and any stop command under way, which could otherwise hit the database once it is a standby. */
+  dismiss(): void {
+    const pids = new Set([this.#pid(), this.#pid("spare")]);
+    for (const suffix of ["", ".pid", ".stop", ".sh", ".agent", ".spare"])
+      rmSync(this.deadline.file + suffix, { force: true });
+    for (const pid of pids) if (pid !== null) signal(-pid, "SIGTERM");
+    this.#prepareAtMs = 0;
+  }
+
+  #pid(of: "pid" | "spare" = "pid"): number | null {
     const { file } = this.deadline;
     try {
-      const pid = Number(readFileSync(`${file}.pid`, "utf8"));
+      const pid = Number(readFileSync(`${file}.${of}`, "utf8"));
       return readFileSync(`/proc/${pid}/cmdline`, "utf8").endsWith(`.sh\0${file}\0`) ? pid : null;
     } catch {
       return null;
     }
   }
 
+  async #startSpare(): Promise<void> {
+    mkdirSync(LEASE_DIRECTORY, { recursive: true, mode: 0o755 });
+    replace(`${this.deadline.file}.agent`, `${process.pid}\n`);
+    await this.#launch();
+  }
+
   async #start(): Promise<void> {
+    const spare = this.#pid("spare");
+    if (spare !== null) {
+      signal(spare, "SIGUSR1");
+      await this.#appears(WAKE_TRIES);
+      if (this.#pid() !== null || this.deadline.read() === null) return;
+    }
+    const why = await this.#launch();
+    if (!(await this.#appears(START.tries))) throw new Error(why);
+  }
+
+  /** Waits for a guard, but only while the deadline is ahead. False: the tries are used up. */
+  async #appears(triesMax: number): Promise<boolean> {
+    for (let tries = 0; this.#pid() === null && (this.deadline.read() ?? 0) > performance.now(); tries++) {
+      if (tries === triesMax) return false;
+      await sleep(START.pauseMs);
+    }
+    return true;
+  }
+
+  /** Resolves with the reason to give if no guard appears. */
+  async #launch(): Promise<string> {
     const { file } = this.deadline;
     replace(`${file}.sh`, SCRIPT);
     const args = [`${file}.sh`, file];
@@ -119,10 +167,15 @@ export class DatabaseGuard {
       spawn("/bin/sh", args, { cwd: "/", env: baseEnvironment(), detached: true, stdio: "ignore" })
         .on("error", () => undefined)
         .unref();
-    for (let tries = 0; this.#pid() === null && (this.deadline.read() ?? 0) > performance.now(); tries++) {
-      if (tries === START.tries) throw new Error(why);
-      await sleep(START.pauseMs);
-    }
+    return why;
+  }
+}
+
+function signal(pid: number, name: NodeJS.Signals): void {
+  try {
+    process.kill(pid, name);
+  } catch {
+    // The guard has just exited.
   }
 }
 

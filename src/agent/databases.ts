@@ -125,6 +125,8 @@ export class HostedDatabase {
       const pause = sleep(READ_EVERY_MS);
       const facts = await this.#read();
       if (before === this.#jobsEnded && !signal.aborted) onRead(facts);
+      const isManaged = this.#untilMonoMs !== Number.POSITIVE_INFINITY && !this.#hasLeft;
+      if (isManaged && facts.following !== undefined && !signal.aborted) this.#guard.prepare();
       await pause;
     }
   }

@@ -104,6 +104,71 @@ test("a successor keeps the deadline and the guard, and replaces a dead guard", 
   assert.match((await next.run(PROMOTE, NEVER)).outcome.message, /lease has ended/);
 });
 
+function spareOf({ deadline }: DatabaseGuard): Promise<number> {
+  return until("a spare guard waits", () => Number(readFileSync(`${deadline.file}.spare`, "utf8")) || false);
+}
+
+const FOLLOWING: Partial<Database> = {
+  read: async () => ({ ...FACTS, role: "standby", following: siteId("b") }),
+};
+
+test(
+  "a managed standby has a spare guard, which stops nothing until a deadline has passed",
+  options,
+  async (t) => {
+    const { guard, open, lease, isRunning } = stage(t, FOLLOWING);
+    const hosted = open();
+    hosted.adopt();
+    let readings = 0;
+    void hosted.watch(() => readings++, t.signal);
+    await until("it has been read twice", () => readings > 1);
+    assert.ok(!existsSync(`${guard.deadline.file}.agent`));
+    await hosted.run(STOP, NEVER);
+    const spare = await spareOf(guard);
+    assert.deepEqual([guard.deadline.read(), existsSync(`${guard.deadline.file}.pid`)], [null, false]);
+    await lease(hosted);
+    // On a busy machine, it may be too late at first, or even be replaced.
+    const isGuard = (): boolean => Number(readFileSync(`${guard.deadline.file}.pid`, "utf8")) === spare;
+    await until("the spare has woken", () => isGuard() || !existsSync(`/proc/${spare}`));
+    assert.ok(isRunning());
+    hosted.setDeadline(0);
+    await until("it is stopped", () => !isRunning());
+  },
+);
+
+for (const signal of ["SIGSTOP", "SIGKILL"] as const)
+  test(`a spare guard that has got ${signal} is not relied on`, options, async (t) => {
+    const { guard, open, lease, isRunning } = stage(t);
+    guard.prepare();
+    const spare = await spareOf(guard);
+    process.kill(spare, signal);
+    if (signal === "SIGSTOP") t.after(() => void process.kill(spare, "SIGKILL"));
+    const hosted = open();
+    assert.notEqual(await lease(hosted), spare);
+    hosted.setDeadline(0);
+    await until("it is stopped", () => !isRunning());
+  });
+
+test("a spare guard ends with its agent, but not once it guards a deadline", options, async (t) => {
+  for (const hasDeadline of [false, true]) {
+    const { config, database, guard, isRunning } = stage(t);
+    const script = `const { DatabaseGuard } = await import("${import.meta.resolve("../../src/agent/database-guard.js")}");
+      const guard = new DatabaseGuard(${JSON.stringify(config)}, "shop");
+      guard.prepare();
+      while (!(await import("node:fs")).existsSync(guard.deadline.file + ".spare"))
+        await new Promise((resolve) => setTimeout(resolve, 10));
+      if (${hasDeadline}) await guard.set(performance.now() + 2500, ${JSON.stringify(database.stopCommand)});
+      process.kill(-process.pid, "SIGKILL");`;
+    assert.equal(
+      spawnSync("setsid", [process.execPath, "--input-type=module", "-e", script]).signal,
+      "SIGKILL",
+    );
+    const spare = await spareOf(guard);
+    await until("it ends", () => /^(Z|$)/.test(`${spawnSync("ps", ["-o", "stat=", `${spare}`]).stdout}`));
+    await until("only a deadline stops the database", () => isRunning() !== hasDeadline);
+  }
+});
+
 for (const [name, end, deadline] of [
   ["a stop job", (hosted) => hosted.run(STOP, NEVER), 0],
   ["a release", (hosted) => hosted.setDeadline(Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY],
