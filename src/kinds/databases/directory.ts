@@ -2,11 +2,15 @@
 import { constants } from "node:fs";
 import { open, readdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { shellWord } from "../../io/exec/shell-word.js";
 import { DatabaseError } from "./error.js";
+import { KeptShells } from "./kept-shells.js";
 import { finder, type RunOptions, run } from "./programs.js";
 
 const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const END_OF_INPUT = "pointsman-end-of-input";
+/** A job may run a script beside those of two readings: the periodic one, and the one after the last job. */
+const KEPT_SHELLS = 3;
 
 interface Owner {
   readonly name: string;
@@ -47,6 +51,8 @@ export class DataDirectory {
   readonly #data: string;
   readonly #usualOwner: string;
   #owner: Owner | null = null;
+  #kept: { readonly uid: number; readonly shells: KeptShells } | null = null;
+  #isClosed = false;
 
   constructor(data: string, usualOwner: string) {
     this.#data = data;
@@ -97,6 +103,36 @@ export class DataDirectory {
     });
   }
 
+  /** Like `shell`, but in a kept one if possible. Errors may be among its output, and it has no `$0` or `$$`. */
+  async briefShell(
+    what: string,
+    script: string,
+    args: readonly string[] = [],
+    stdinText = "",
+  ): Promise<string> {
+    const { uid } = await this.owner();
+    const body = stdinText ? `printf %s ${shellWord(stdinText)} | { ${script}\n}` : script;
+    const whole = `umask 027; cd ${shellWord(this.#data)}; set -- ${args.map(shellWord).join(" ")}; ${body}`;
+    const output = this.#kept?.uid === uid ? await this.#kept.shells.run(what, whole) : null;
+    return output ?? this.shell(what, script, args, { stdinText });
+  }
+
+  /** Has shells wait for `briefShell`, until `close`. They work in /, so the directory can be replaced or unmounted. */
+  keepShells(): void {
+    if (this.#owner === null || this.#isClosed) return;
+    const { uid, prefix } = this.#owner;
+    if (this.#kept?.uid !== uid) {
+      this.#kept?.shells.close();
+      this.#kept = { uid, shells: new KeptShells(prefix, KEPT_SHELLS) };
+    }
+    this.#kept.shells.prepare();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#kept?.shells.close();
+  }
+
   async bytes(name: string): Promise<Buffer | null> {
     const file = await open(this.path(name), READ).catch(nullIfMissing);
     return file === null ? null : file.readFile().finally(() => file.close());
@@ -108,7 +144,10 @@ export class DataDirectory {
 
   /** The pids of the programs with these names (`a|b`) that work in the directory. A pid file may be stale. */
   async processes(names: string, orElse?: string): Promise<number[]> {
-    const found = await this.shell("listing processes", `${finder(names, orElse)}; scan || :; echo $found`);
+    const found = await this.briefShell(
+      "listing processes",
+      `${finder(names, orElse)}; scan || :; echo $found`,
+    );
     return (found.match(/\d+/g) ?? []).map(Number);
   }
 }

@@ -9,6 +9,15 @@ export type RunOptions = Partial<
   Pick<CommandOptions, "env" | "leftovers" | "outputLimit" | "signal" | "stdinText" | "timeoutMs">
 >;
 
+/** The longest time that a timer can wait. */
+export const NO_LIMIT_MS = 2 ** 31 - 1;
+export const OUTPUT_LIMIT = 65_536;
+
+/** The last lines of `output` say why. */
+export function programFailed(what: string, output: string): DatabaseError {
+  return new DatabaseError(`${what} failed: ${oneLine(output.trim().split("\n").slice(-3).join(" "), 300)}`);
+}
+
 /** Resolves with the standard output. There is no time limit by default: recovery and copies can take days. */
 export async function run(
   what: string,
@@ -19,13 +28,12 @@ export async function run(
     command,
     configured: null,
     env: baseEnvironment({ LC_ALL: "C" }),
-    timeoutMs: 2 ** 31 - 1,
-    outputLimit: 65_536,
+    timeoutMs: NO_LIMIT_MS,
+    outputLimit: OUTPUT_LIMIT,
     ...options,
   });
   if (exitCode === 0) return stdout.trim();
-  const why = timedOut ? "timed out" : (spawnError?.message ?? output.trim().split("\n").slice(-3).join(" "));
-  throw new DatabaseError(`${what} failed: ${oneLine(why, 300)}`);
+  throw programFailed(what, timedOut ? "timed out" : (spawnError?.message ?? output));
 }
 
 /**

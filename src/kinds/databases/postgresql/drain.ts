@@ -11,11 +11,17 @@ import { Log } from "./wal.js";
 
 const CATCH_UP_MS = 4000;
 
-export function drain(server: Server, streams: Streams, to: SiteId, signal: AbortSignal): Promise<string> {
+export function drain(
+  server: Server,
+  streams: Streams,
+  to: SiteId,
+  signal: AbortSignal,
+  stopper: Pick<Server, "seal" | "stop"> = server,
+): Promise<string> {
   const { sql } = server;
   const consumers = new Consumers(server, to);
   return server.remote(server.address(to), async (standby) => {
-    // Without this program, the end of the log could not be read once the primary has stopped.
+    // Without this program, the end of the log might not be readable once the primary has stopped.
     await server.program("pg_waldump");
     const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
     if (isWritable) {
@@ -31,7 +37,7 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
       const hasApplied = `pg_last_wal_replay_lsn() >= '${position}'`;
       if (!(await poll(() => standby.holds(hasApplied, signal), signal, CATCH_UP_MS)))
         throw behind(`needs more than ${CATCH_UP_MS / 1000} s to apply the log`);
-      await server.seal(true);
+      await stopper.seal(true);
       await consumers.beforeShutdown(position, signal);
     }
     try {
@@ -43,7 +49,7 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
       }, signal);
       if (!(await isShutDown())) await server.halt(0, signal);
       const log = await Log.open(server, signal);
-      const end = await log.end();
+      const end = (await log.endOfShutdown()) ?? (await log.end());
       if (end === null) throw new Error("the end of the log cannot be read here");
       const hasAll = await receives(standby, end, signal);
       // Only a standby that was seen streaming is known to have this log, and not another of the same length.
@@ -58,7 +64,7 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
       );
     } finally {
       await poll(async () => !(await isMemoryInUse(server)), signal, 1000);
-      await server.stop(0, signal);
+      await stopper.stop(0, signal);
     }
     return `PostgreSQL is stopped, and site ${to} has all of its log${consumers.note}`;
   });

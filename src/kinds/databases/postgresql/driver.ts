@@ -25,6 +25,7 @@ import { unblock } from "./replay.js";
 import { Server } from "./server.js";
 import { SlotUpkeep } from "./slot-upkeep.js";
 import { dropIdleSlots } from "./slots.js";
+import { Stopper } from "./stopper.js";
 import { Streams } from "./streams.js";
 import { directories } from "./writes.js";
 
@@ -34,6 +35,7 @@ export class Postgresql extends Driver implements Database {
   readonly #server: Server;
   readonly #streams: Streams;
   readonly #sync: StandbySync;
+  readonly #stopper: Stopper;
   readonly #reader: Reader;
   readonly #guard: GuardUpkeep;
   readonly #profile: ProfileUpkeep;
@@ -45,6 +47,7 @@ export class Postgresql extends Driver implements Database {
     this.#server = new Server(config, place);
     this.#streams = new Streams(this.#server);
     this.#sync = new StandbySync(this.#server, this.#streams);
+    this.#stopper = new Stopper(this.#server);
     this.#reader = new Reader(this.#server, this.#streams);
     this.#guard = new GuardUpkeep(this.#server, this.#reader.session);
     this.#profile = new ProfileUpkeep(this.#server);
@@ -58,7 +61,10 @@ export class Postgresql extends Driver implements Database {
   protected readServer(isJobRunning: boolean): Promise<DataFacts> {
     return this.#reader
       .read(isJobRunning)
-      .then((facts) => this.#slots.onRead(facts))
+      .then((facts) => {
+        if (facts.role === "primary" || facts.role === "standby") this.#server.keepShells();
+        return this.#slots.onRead(facts);
+      })
       .then((facts) => this.#profile.onRead(facts))
       .then((facts) => this.#guard.onRead(facts, isJobRunning));
   }
@@ -95,6 +101,7 @@ export class Postgresql extends Driver implements Database {
 
   protected async carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const server = this.#server;
+    if (job.kind !== "stop") this.#stopper.forget();
     switch (job.kind) {
       case "promote": {
         const message = await promote(server, job, signal);
@@ -106,9 +113,11 @@ export class Postgresql extends Driver implements Database {
       case "verify":
         return verify(server, signal);
       case "drain":
-        return drain(server, this.#streams, job.to, signal);
+        return drain(server, this.#streams, job.to, signal, this.#stopper).finally(() =>
+          this.#reader.onDrained(),
+        );
       case "stop":
-        return server.stop(job.graceMs, signal);
+        return this.#stopper.stop(job.graceMs, signal);
       case "start":
         return server.startReadOnly(signal).then(() => "PostgreSQL is running");
       case "rejoin":
@@ -137,6 +146,7 @@ export class Postgresql extends Driver implements Database {
   async close(): Promise<void> {
     this.#reader.session.end();
     this.#server.sql.end();
+    this.#server.close();
   }
 }
 

@@ -37,8 +37,8 @@ const NOT_DATA = /\.(conf|crt|key|pem|log|opts)$|^(conf\.d|lost\+found|pgsql_tmp
 
 export class Installation extends DataDirectory {
   readonly config: PostgresqlConfig;
-  /** Two writes of one file would share its draft. */
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  /** By name, because two writes of one file would share its draft. */
+  readonly #lastWrites = new Map<string, Promise<unknown>>();
 
   constructor(config: PostgresqlConfig) {
     super(config.data, "postgres");
@@ -47,8 +47,11 @@ export class Installation extends DataDirectory {
 
   /** Atomic and durable. Null removes the file. */
   write(name: string, text: string | null): Promise<void> {
-    const written = this.#lastWrite.then(() => this.#write(name, text));
-    this.#lastWrite = written.catch(() => {});
+    const written = Promise.resolve(this.#lastWrites.get(name)).then(() => this.#write(name, text));
+    this.#lastWrites.set(
+      name,
+      written.catch(() => {}),
+    );
     return written;
   }
 
@@ -56,11 +59,11 @@ export class Installation extends DataDirectory {
     if ((await this.text(name)) === text) return;
     // Base backups and rewinds skip names that begin with pgsql_tmp.
     const replace = 'dd of="pgsql_tmp.$1" conv=fsync status=none; mv -f "pgsql_tmp.$1" "$1"';
-    await this.shell(
+    await this.briefShell(
       `writing ${this.path(name)}`,
       `${text === null ? 'rm -f "$1"' : replace}; exec sync -d .`,
       [name],
-      { stdinText: text ?? "" },
+      text ?? "",
     );
   }
 

@@ -15,6 +15,7 @@ import { SETTINGS_FILE, type Settings } from "./settings.js";
 /** The primary's profile. Backups skip this name. */
 const FILE = "pgsql_tmp.profile";
 const LOOK_EVERY_MS = 15_000;
+const AFTER_SWITCH_MS = 1000;
 /** The settings that change results or refuse clients. Tuning may well differ with the hardware. */
 const NAMES =
   `shared_preload_libraries session_preload_libraries local_preload_libraries wal_level archive_mode ssl
@@ -100,7 +101,8 @@ export class ProfileUpkeep {
 
   onRead(facts: DataFacts): DataFacts {
     if (facts.role !== "primary") this.#failure = null;
-    // Commits are held during a switch, which must not be slowed down.
+    // Commits are held during a switch, which must not be slowed down. The gate opens only after their release.
+    if (facts.holdsCommits) this.#lookAtMs = Math.max(this.#lookAtMs, performance.now() + AFTER_SWITCH_MS);
     if (facts.role !== "primary" || facts.holdsCommits) return facts;
     // The check reports a profile that cannot be read.
     if (performance.now() >= this.#lookAtMs) void this.#look().catch(() => {});

@@ -150,6 +150,10 @@ export class Reader {
     };
   }
 
+  onDrained(): void {
+    this.#stops.postpone();
+  }
+
   #primary({ timeline, position, activity, names, durable, served, retained }: Primary): DataFacts {
     const { others, isUnderPatroni } = this.#server;
     const named = others.filter((site: SiteId) => names.split(/\W+/).includes(slotOf(site)));

@@ -429,7 +429,7 @@ export class Server extends Installation {
     if (graceMs > 0 && (await this.shutDown().catch(() => false))) {
       await poll(async () => !(await isRunning(this)), signal, graceMs);
     }
-    await this.shell("stopping PostgreSQL", KILL_SERVER);
+    await this.briefShell("stopping PostgreSQL", KILL_SERVER);
     await this.#haltLastSeen(signal);
     const { unit } = this.config;
     if (unit !== null) this.#unitStopped = stopUnit(unit);

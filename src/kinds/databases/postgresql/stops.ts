@@ -76,6 +76,11 @@ export class StopWatch {
     this.#found = {};
   }
 
+  /** Reading the log starts a program, which would slow down the rest of a planned move. */
+  postpone(): void {
+    this.#lookAtMs = performance.now() + LOOK_EVERY_MS;
+  }
+
   /** What is known so far of a server that has no process left. */
   onStopped(isJobRunning: boolean): Stop {
     if (!isJobRunning && performance.now() >= this.#lookAtMs) void this.#update();

@@ -38,6 +38,11 @@ function aligned(bytes: number): number {
   return Math.ceil(bytes / 8) * 8;
 }
 
+/** A record's header has its length, transaction, predecessor and type. */
+function isShutdownRecord(header: Buffer): boolean {
+  return Number(header.readBigUInt64LE(0)) === CHECKPOINT_BYTES && header.readUInt32LE(16) === 0;
+}
+
 /** Prints the number of commits, and the position and length of the last record. */
 const SUMMARY = `/^rmgr: Transaction.*desc: (COMMIT|PREPARE)/ { n++ } /^rmgr: / { last = $0 } END { print n + 0, substr(last, 1, 150) }`;
 
@@ -181,6 +186,24 @@ export class Log {
     return (await this.#tail())?.end ?? null;
   }
 
+  /**
+   * The same as `end`, without a program: a clean shutdown's checkpoint is the last record. Null: the server has not
+   * ended so, or one page does not show that record and that nothing follows it.
+   */
+  async endOfShutdown(): Promise<number | null> {
+    const { checkpoint, isShutDown, isInRecovery } = await this.#files.control();
+    const at = checkpoint % PAGE_BYTES;
+    if (!isShutDown || isInRecovery || at + CHECKPOINT_BYTES > PAGE_BYTES) return null;
+    const file = this.#files.path("pg_wal", this.segment(this.history, checkpoint));
+    const page = await readPart(file, (checkpoint - at) % this.segmentBytes, PAGE_BYTES);
+    // A page's header has its position. A recycled segment may have an older checkpoint at the same place.
+    if (page === null || Number(page.readBigUInt64LE(8)) !== checkpoint - at) return null;
+    // The length of the next record shows whether anything follows.
+    const next = at + aligned(CHECKPOINT_BYTES);
+    const isLast = next < PAGE_BYTES && page.readUInt32LE(next) === 0;
+    return isShutdownRecord(page.subarray(at)) && isLast ? checkpoint + CHECKPOINT_BYTES : null;
+  }
+
   async #tail(): Promise<Scan | null> {
     const { checkpoint } = await this.#files.control();
     for (const span of this.history.toReversed()) {
@@ -274,13 +297,8 @@ export class Log {
     const buffer =
       name === undefined ? null : await readPart(this.#files.path("pg_wal", name), offset - length, 20);
     if (buffer === null) return { position, isExact: false };
-    // A record's header has its length, transaction, predecessor and type.
     const previous = Number(buffer.readBigUInt64LE(8));
-    const isShutdown =
-      Number(buffer.readBigUInt64LE(0)) === CHECKPOINT_BYTES &&
-      buffer.readUInt32LE(16) === 0 &&
-      previous > 0 &&
-      previous < position - length;
+    const isShutdown = isShutdownRecord(buffer) && previous > 0 && previous < position - length;
     if (!isShutdown) return { position, isExact: true };
     return this.beforeShutdowns(offset - length === SEGMENT_HEADER_BYTES ? previous : position - length);
   }

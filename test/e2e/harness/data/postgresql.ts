@@ -280,7 +280,10 @@ export const POSTGRESQL: Kind = {
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
   // A former primary may be restarted without standby.signal, instead of being promoted in place.
-  promotion: { mark: /^promoting|rm -f .* standby\.signal$/, open: /pg_promote|pg_ctl start/ },
+  promotion: {
+    mark: /^promoting|printf %s promoting|rm -f .* standby\.signal$|standby\.signal; rm -f/,
+    open: /pg_promote|pg_ctl start/,
+  },
   cases: [
     ...POSTGRESQL_HAZARDS,
     ...COMMIT_CASES,
