@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import {
+  chmodSync,
   chownSync,
   existsSync,
   mkdirSync,
@@ -32,6 +33,7 @@ function giveAway(path: string): string {
 function dataDirectory(t: TestContext): string {
   const top = giveAway(temporaryDirectory("kept"));
   t.after(() => removeDirectory(top));
+  chmodSync(top, 0o755);
   const data = join(top, "it's data");
   mkdirSync(data);
   return giveAway(data);
@@ -70,7 +72,7 @@ test("a script gets its input unchanged, leaves nothing behind, and ends at its 
   }
   assert.equal(await files.briefShell("testing", 'printf "%s|" "$@"', ["a b", "", "'"]), "a b||'|");
   await inKeptShell(files, "left=1; cd /; cat");
-  for (let turn = 0; turn < 3; turn++) assert.equal(await inKeptShell(files, 'echo "$left"; ls'), "file");
+  for (let turn = 0; turn < 3; turn++) assert.equal(await inKeptShell(files, 'ls; echo "$left"'), "file");
   for (const text of ["", "text"])
     await assert.rejects(
       files.briefShell("writing", "echo 1 | cat >/dev/full; rm file", [], text),

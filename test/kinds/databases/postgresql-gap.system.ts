@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { Installation } from "../../../src/kinds/databases/postgresql/installation.js";
 import { Log } from "../../../src/kinds/databases/postgresql/wal.js";
+import { until } from "../../support/until.js";
 import { asPostgres, BINS, type Site, skipWithoutServer, startSites } from "./postgresql.fixture.js";
 import { RESUME, STOP } from "./postgresql-plays.fixture.js";
 import { watchSpawns } from "./spawns.fixture.js";
@@ -66,6 +67,20 @@ for (const [version, bin] of Object.entries(BINS)) {
     },
   );
 }
+
+test("the stop after a crash tries no connection to the dead server", { skip: skipWithoutServer(BINS[15]) }, async (t) => {
+  const { a } = await startSites(t, BINS[15]);
+  await a.lead();
+  const { pid } = a;
+  process.kill(pid, "SIGKILL");
+  await until("the postmaster is gone", () => !existsSync(`/proc/${pid}`));
+  const spawned = watchSpawns(t);
+  await a.must(STOP);
+  assert.equal((await a.database.read()).role, "stopped");
+  assert.deepEqual(spawned.filter(({ spawnargs }) => spawnargs.join(" ").includes("/psql ")), []);
+  await a.must(RESUME);
+  assert.equal((await a.database.read()).role, "primary");
+});
 
 const signalOf = ({ data }: Site): string => `${data}/standby.signal`;
 

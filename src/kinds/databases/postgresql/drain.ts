@@ -72,10 +72,12 @@ export function drain(
 
 /** Waits while log arrives. With an archive, a shutdown fills up its segment, which takes a slow link many seconds. */
 async function receives(standby: Session, end: number, signal: AbortSignal): Promise<boolean> {
+  // The last record may arrive just after the question, and asking again would take another round trip.
+  const query = `SELECT ${RECEIVED} FROM (SELECT count(pg_sleep(0.001)) FROM generate_series(1, 20) WHERE ${RECEIVED} < ${end}) waited`;
   let position = 0;
   const hasMoved = async (): Promise<boolean> => {
     const before = position;
-    position = Number(await standby.run(`SELECT ${RECEIVED}`, signal));
+    position = Number(await standby.run(query, signal));
     return position > before;
   };
   while (position < end) if (!(await poll(hasMoved, signal, CATCH_UP_MS))) return false;

@@ -64,6 +64,8 @@ export class Server extends Installation {
   #hasOldData = false;
   /** Identifies the last server that ran here, even if its directory is then moved or unreadable. */
   #lastSeen: PidFile | null = null;
+  /** The last postmaster that /proc has shown. It may hide other users' processes. */
+  #visiblePid: number | null = null;
   #unitStopped: Promise<unknown> = Promise.resolve();
 
   constructor(config: Installation["config"], place: DatabasePlace) {
@@ -82,6 +84,9 @@ export class Server extends Installation {
         throw new DatabaseError(
           `PostgreSQL is ${status === "standby" ? "running without hot_standby" : status || "not running"}`,
         );
+      // A crash leaves the pid file, and a psql that is bound to fail would slow down the failover.
+      if (await exists(`/proc/${pid}`)) this.#visiblePid = pid;
+      else if (pid === this.#visiblePid) throw new DatabaseError("PostgreSQL's postmaster has ended");
       // The memory's key is the directory's inode, so a copied pid file does not count.
       if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
       this.#hasOldData = await exists(this.path(OLD));
