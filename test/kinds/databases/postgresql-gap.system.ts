@@ -68,7 +68,9 @@ for (const [version, bin] of Object.entries(BINS)) {
   );
 }
 
-test("the stop after a crash tries no connection to the dead server", { skip: skipWithoutServer(BINS[15]) }, async (t) => {
+test("the stop after a crash tries no connection to the dead server", {
+  skip: skipWithoutServer(BINS[15]),
+}, async (t) => {
   const { a } = await startSites(t, BINS[15]);
   await a.lead();
   const { pid } = a;
@@ -77,7 +79,10 @@ test("the stop after a crash tries no connection to the dead server", { skip: sk
   const spawned = watchSpawns(t);
   await a.must(STOP);
   assert.equal((await a.database.read()).role, "stopped");
-  assert.deepEqual(spawned.filter(({ spawnargs }) => spawnargs.join(" ").includes("/psql ")), []);
+  assert.deepEqual(
+    spawned.filter(({ spawnargs }) => spawnargs.join(" ").includes("/psql ")),
+    [],
+  );
   await a.must(RESUME);
   assert.equal((await a.database.read()).role, "primary");
 });
