@@ -45,6 +45,11 @@ export const dataSchema = z.strictObject({
     "With `loss: none`: without a standby, commits wait until one is back, even after a failover. Otherwise the primary continues alone.",
     { default: false },
   ),
+  confirmCrash: optional(
+    flag,
+    "With `loss: none`, `false` lets a [crashed PostgreSQL](databases.md#a-crashed-or-frozen-primary) fail over to a synced standby without waiting for `confirm`. The guided setup writes that.",
+    { default: true },
+  ),
   apply: optional(
     timeLimit,
     "A standby that needs longer to apply what it has received does not take over.",
@@ -57,6 +62,7 @@ export function buildData(section: z.output<typeof dataSchema>): DataConfig {
     lossBytes: section.loss === "none" ? null : section.loss,
     applyMs: section.apply ?? DEFAULTS.data.applyMs,
     ...(section.strict && { isStrict: true }),
+    ...(section.confirmCrash === false && { skipsConfirm: true }),
   };
 }
 
@@ -85,6 +91,16 @@ export function checkData(
         "needs synchronous replication",
         "Write `loss: none`, or leave out `strict`.",
         "true",
+      ),
+    );
+  if (data.skipsConfirm && data.lossBytes !== null)
+    findings.push(
+      findingAt(
+        "contradiction",
+        [...path, "data", "confirmCrash"],
+        "needs synchronous replication, because a restart loses less than an asynchronous failover",
+        "Write `loss: none`, or leave out `confirmCrash`.",
+        "false",
       ),
     );
   if (onDrainFailure === "skip")

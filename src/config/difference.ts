@@ -79,6 +79,7 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
         loss: group.data.lossBytes === null ? "none" : formatBytes(group.data.lossBytes),
         applyMs: group.data.applyMs,
         strict: group.data.isStrict === true,
+        confirmCrash: group.data.skipsConfirm !== true,
       },
     }),
   });

@@ -4,7 +4,7 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { parseConfig } from "../../config/config.js";
 import { siteId } from "../../core/base/ids.js";
 import { findGroup, targetKey } from "../../core/model/config.js";
-import { REQUESTS_VERSION } from "../../core/model/log/log-version.js";
+import { CRASH_VERSION, REQUESTS_VERSION } from "../../core/model/log/log-version.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { DEFAULTS } from "../../schema/defaults.js";
 import { formatDuration } from "../../schema/values.js";
@@ -38,6 +38,11 @@ export async function applyGroup(
 ): Promise<void> {
   const { id, move } = group;
   const { logVersion } = await client.members();
+  // Until every member is upgraded, the log cannot hold that key.
+  const data = group.data && {
+    ...group.data,
+    ...(logVersion < CRASH_VERSION && { confirmCrash: undefined }),
+  };
   const edited = await editedConfig(client, (yaml, config) => {
     // The questions took a while.
     const rival = findGroup(config, id) ?? groupMoving(config, move);
@@ -49,7 +54,7 @@ export async function applyGroup(
       );
     const groups = yaml.get("groups");
     if (isMap(groups)) groups.flow = false;
-    yaml.setIn(["groups", id], sectionOf(group, yaml.hasIn(["probes", "confirm"]), logVersion));
+    yaml.setIn(["groups", id], sectionOf({ ...group, data }, yaml.hasIn(["probes", "confirm"]), logVersion));
   });
   const request = { ...edited, by, reason: `pointsman add ${move}`, allowInterruption: false };
   refuseSharedPort(request.document, id);

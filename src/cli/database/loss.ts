@@ -5,12 +5,17 @@ import { type DatabaseProduct, productName } from "./recognize.js";
 
 const USUAL_SIZE = "16MB";
 
+export interface DataSection {
+  readonly loss: string;
+  readonly confirmCrash?: false;
+}
+
 /** Resolves with the group's `data` block. `given`: the value of `--loss`. Throws `CliError`. */
 export async function askLoss(
   product: DatabaseProduct,
   prompter: Prompter,
   given: string | undefined,
-): Promise<{ readonly loss: string }> {
+): Promise<DataSection> {
   const canWait = product === "postgresql";
   const remedy = `Give ${canWait ? "none, or " : ""}a size such as ${USUAL_SIZE}.`;
   const parse = (text: string): string => {
@@ -24,5 +29,6 @@ export async function askLoss(
     : "Writes do not wait for the standby, and one that is further behind than this does not take over.";
   const text = `${choice}\nWhat may a failover lose: ${canWait ? "none, or " : ""}a size?`;
   const usual = canWait ? "none" : USUAL_SIZE;
-  return { loss: await prompter.ask({ flag: "--loss <amount>", text, parse }, usual, given) };
+  const loss = await prompter.ask({ flag: "--loss <amount>", text, parse }, usual, given);
+  return loss === "none" ? { loss, confirmCrash: false } : { loss };
 }

@@ -42,6 +42,8 @@ type Internal =
   | "needsUpkeep"
   | "whyStopped"
   | "isStartRefused"
+  | "hasCrashed"
+  | "isSilent"
   | "disk"
   | "whyAsynchronous";
 

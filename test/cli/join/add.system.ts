@@ -118,7 +118,7 @@ test("a database is added without its standby, and only with --loss", async (t) 
     serving: "b",
     loss: "none",
   });
-  assert.deepEqual(parse(await shown()).groups.db.data, { loss: "none" });
+  assert.deepEqual(parse(await shown()).groups.db.data, { loss: "none", confirmCrash: false });
 
   const other = words.replace(".51", ".52").replace("name db", "name db2 --units none --despite-checks");
   const { ended } = await offered(other);

@@ -86,6 +86,8 @@ export interface AgentGroupReport {
   /** When the gate first opened under its last epoch, and when it last shut. Absent: not recently. */
   readonly opened?: GateChange;
   readonly shut?: GateChange;
+  /** Grows whenever a witness's prompt finds the watched processes running. Absent: never, or an older release. */
+  readonly looks?: number;
 }
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */

@@ -34,6 +34,8 @@ export interface DataConfig {
   readonly applyMs: number;
   /** Without a synchronous standby, commits wait. Absent: the primary continues alone. */
   readonly isStrict?: boolean;
+  /** `confirmCrash: false`: a crash that the primary's agent reports need not last for `confirm`. */
+  readonly skipsConfirm?: boolean;
 }
 
 /**
@@ -70,6 +72,10 @@ export interface DataFacts {
   readonly whyStopped?: string;
   /** Role `stopped`: somebody has tried to start the server, and only the agent can, because it starts read-only. */
   readonly isStartRefused?: true;
+  /** The server that last answered has died without a shutdown, and nothing but the agent will start it again. */
+  readonly hasCrashed?: true;
+  /** Role `unknown`: since the last reading the server has answered nothing, not even a new connection with an error. */
+  readonly isSilent?: true;
   /** The database answers, and its driver has work for an `upkeep` job. */
   readonly needsUpkeep?: true;
   /** Absent: this is the only server at its site. */
@@ -109,12 +115,24 @@ export interface DataFacts {
 /** The part of a reading that leaves the agent. */
 type ReportedFacts = Omit<
   DataFacts,
-  "writeFailure" | "isRecovering" | "needsUpkeep" | "whyStopped" | "isStartRefused"
+  | "writeFailure"
+  | "isRecovering"
+  | "needsUpkeep"
+  | "whyStopped"
+  | "isStartRefused"
+  | "hasCrashed"
+  | "isSilent"
 >;
 
 export function reportedFacts(facts: DataFacts): ReportedFacts {
   const { writeFailure: _, isRecovering: _recovering, needsUpkeep: _upkeep, ...rest } = facts;
-  const { whyStopped: _why, isStartRefused: _refused, ...reported } = rest;
+  const {
+    whyStopped: _why,
+    isStartRefused: _refused,
+    hasCrashed: _crashed,
+    isSilent: _silent,
+    ...reported
+  } = rest;
   return reported;
 }
 
@@ -295,6 +313,8 @@ export interface DataClaim {
   readonly resumedWithout?: MissingLog;
   /** The agent's last restart of the server, while that is recent. */
   readonly restart?: Restart;
+  /** The primary has crashed, a synced standby could take over, and the group is not on hold. */
+  readonly hasCrashed?: boolean;
   /** This standby has less than it confirmed, according to the source. */
   readonly disputes?: boolean;
   /** Absent: the agent is of an older release, which would ignore `data.strict`. */
@@ -332,7 +352,7 @@ export interface DataLoss {
 }
 
 /** A group's data as one witness sees it, for people. */
-export interface DataStatus extends DataConfig {
+export interface DataStatus extends Omit<DataConfig, "skipsConfirm"> {
   readonly sites: readonly SiteData[];
   /** For the leader's own use. `abandons`: all that the source is known to have had. */
   readonly behind?: Behind & { readonly abandons: readonly Branch[] };

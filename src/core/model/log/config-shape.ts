@@ -132,7 +132,12 @@ const group = shape<GroupConfig>({
   data: since(
     11,
     optional(
-      shape<DataConfig>({ lossBytes: orNull(count), applyMs: amount, isStrict: since(13, optional(flag)) }),
+      shape<DataConfig>({
+        lossBytes: orNull(count),
+        applyMs: amount,
+        isStrict: since(13, optional(flag)),
+        skipsConfirm: since(15, optional(flag)),
+      }),
     ),
   ),
   failsafe: since(10, optional(oneOf(["always", "off"]))),

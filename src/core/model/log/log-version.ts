@@ -105,6 +105,8 @@ export const LEAVE_VERSION = 14;
 export const RESUMED_VERSION = 15;
 /** The log may hold `restarted`. */
 export const RESTARTED_VERSION = 15;
+/** A group's `data` may have `skipsConfirm`. */
+export const CRASH_VERSION = 15;
 /** A restored group that only observed has `observed.isRestored`. */
 export const RESTORED_OBSERVED_VERSION = 15;
 /** The state keeps the identifiers of each agent's machine. */

@@ -111,6 +111,7 @@ const claim = message<AgentGroupReport>({
   gap: optional(gap),
   opened: optional(message<GateChange>(gateChange)),
   shut: optional(message<GateChange>(gateChange)),
+  looks: optional(count),
   ungated: optional(flag),
   faults: missingIfEmpty(
     list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
