@@ -38,7 +38,7 @@ import { addressesFound, followFound, withServices } from "./host/found-addresse
 import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
-import { watchProcess } from "./host/watch-process.js";
+import { type Look, watchProcess } from "./host/watch-process.js";
 import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";
 import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
@@ -232,6 +232,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
   const id = hostId();
+  const looks: Looks = new Map(groups.map(({ group }) => [group, new Map()]));
   const machineIds = watchMachineIds(
     groups.flatMap(({ addresses }) => addresses.map(({ address }) => address)),
   );
@@ -291,7 +292,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     },
     onMessage: (message, isDirect) => runtime.post({ kind: "message", message, isDirect }),
     onReconnected: () => runtime.post({ kind: "reconnected" }),
-    onPrompted: () => runtime.post({ kind: "prompted" }),
+    onPrompted: () => runtime.post({ kind: "prompted", running: runningNow(looks) }),
     onOrder: (order) => balancers.carryOut(order),
     onLeaveQuery: async (query) => lastReport && answerLeave(departures, lastReport, query),
     // Neighbours may have learnt something else while the link was down.
@@ -396,7 +397,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const headStart = setTimeout(
     () => {
       preflight.start();
-      watchProcesses(config, runtime, preflight, log, ending.signal);
+      watchProcesses(config, runtime, preflight, looks, log, ending.signal);
     },
     note !== undefined || openGates.size > 0 ? HEAD_START_MS : 0,
   );
@@ -429,10 +430,20 @@ async function leave(
   }
 }
 
+/** By group, and by the index of its watch. */
+type Looks = ReadonlyMap<string, Map<number, Look>>;
+
+function runningNow(looks: Looks): Record<string, number[]> {
+  return Object.fromEntries(
+    [...looks].map(([group, own]) => [group, [...own].flatMap(([watch, look]) => (look() ? watch : []))]),
+  );
+}
+
 function watchProcesses(
   { groups }: AgentConfig,
   runtime: AgentRuntime,
   preflight: HostPreflight,
+  looks: Looks,
   log: Log,
   signal: AbortSignal,
 ): void {
@@ -446,7 +457,7 @@ function watchProcesses(
         const state = found.kind === "restarting" ? "is being restarted by systemd" : "runs";
         log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} ${state}`}`);
       };
-      void watchProcess(watch, onFound, signal);
+      void watchProcess(watch, onFound, signal, (look) => looks.get(group)?.set(at, look));
     }
 }
 

@@ -16,11 +16,18 @@ const RESTARTING_MS = 250;
 /** How long a process's manager has to name a successor after the process exits. Unit: ms. */
 const SUCCESSOR_MS = 40;
 
-/** Calls `onFound` with the first result and with each change, until `signal` is aborted. Never rejects. */
+/** Whether the process runs at this moment. False: it does not, or only a search could tell. */
+export type Look = () => boolean;
+
+/**
+ * Calls `onFound` with the first result and with each change, until `signal` is aborted. Never rejects.
+ * `onLook` gets the way to look at each process that is found.
+ */
 export async function watchProcess(
   watch: ProcessWatch,
   onFound: (found: Found) => void,
   signal: AbortSignal,
+  onLook: (look: Look) => void = () => undefined,
 ): Promise<void> {
   let reported = "";
   const report = (found: Found): void => {
@@ -45,7 +52,9 @@ export async function watchProcess(
       finding = pause(found.kind === "restarting" ? RESTARTING_MS : FIND_MS).then(() => find());
       continue;
     }
+    onLook(() => startOrElse(pid, null) === start);
     const hasEnded = await whileRunning(find, pid, start, signal);
+    onLook(() => false);
     if (hasEnded) history.endedPid = pid;
     finding = find();
     if (!hasEnded) continue;

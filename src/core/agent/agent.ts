@@ -202,8 +202,11 @@ export class Agent {
         if (this.#stoppingUntilMonoMs === null)
           this.#exchange.onMessage(input.message, input.isDirect, this.#heardIndex, monoMs);
         return;
-      case "reconnected":
       case "prompted":
+        for (const { id, watches } of this.#groups) watches.onLooked(lookup(input.running ?? {}, id) ?? []);
+        this.#context.isReportDue = true;
+        return;
+      case "reconnected":
         this.#context.isReportDue = true;
         return;
       case "performed":
@@ -620,6 +623,7 @@ export class Agent {
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
       ...gaps.claim,
+      ...(watches.looks > 0 && { looks: watches.looks }),
       ...services?.claim(found !== undefined),
       ...database?.claim(this.#monoMs),
       group: id,

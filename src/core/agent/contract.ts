@@ -101,8 +101,8 @@ export type AgentInput =
   | { readonly kind: "message"; readonly message: FailsafeMessage; readonly isDirect: boolean }
   /** A link to a witness or an agent works again: what was sent over it may have been lost. */
   | { readonly kind: "reconnected" }
-  /** A witness is waiting for a report. */
-  | { readonly kind: "prompted" }
+  /** A witness is waiting for a report. `running`: by group, the watched processes that were seen since it asked. */
+  | { readonly kind: "prompted"; readonly running?: Readonly<Record<string, readonly number[]>> }
   /** The effect with that number has ended. `failure`: the error message, if it failed. */
   | { readonly kind: "performed"; readonly op: number; readonly failure: string | null }
   | { readonly kind: "persisted"; readonly write: number }

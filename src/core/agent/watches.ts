@@ -18,6 +18,8 @@ const START_MS = 3000;
 export class Watches {
   /** Why the group cannot be served here, as last evaluated; null if every process is running. */
   trouble: string | null = null;
+  /** How often a witness's prompt has found every process running that the group needs here now. */
+  looks = 0;
   readonly #rules: readonly WatchRule[];
   /** By the index of the rule. */
   readonly #absent = new Map<number, { readonly why: string; readonly sinceMonoMs: number }>();
@@ -31,6 +33,12 @@ export class Watches {
   onWatched(watch: number, why: string | null, monoMs: number): void {
     if (why === null) this.#absent.delete(watch);
     else this.#absent.set(watch, { why, sinceMonoMs: this.#absent.get(watch)?.sinceMonoMs ?? monoMs });
+  }
+
+  /** `running`: the rules whose processes the host has just seen. Any other may have exited since its last poll. */
+  onLooked(running: readonly number[]): void {
+    const isIdle = (rule: WatchRule): boolean => rule.isOnlyAtPrimary && this.#servingSinceMonoMs === null;
+    if (this.#rules.every((rule, watch) => isIdle(rule) || running.includes(watch))) this.looks++;
   }
 
   /** True when `trouble` has changed. */

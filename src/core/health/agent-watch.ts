@@ -11,6 +11,9 @@
  * If the site's checks use quick silence (quick-silence.ts), its agents get just one lease period on a clean link, and
  * longer on one that has had bursts of loss.
  *
+ * An agent that reports the crash of its database is down as soon as this witness has seen a check of that site fail
+ * too, if the group has `confirmCrash: false`.
+ *
  * No polling is needed: agents report at each renewal. Reports missed while this witness stalls do not count as
  * silence.
  */
@@ -37,6 +40,25 @@ interface Watched {
   readonly sinceMonoMs: number;
   /** A required check of its site uses quick silence. */
   readonly isQuick: boolean;
+  /** The checks whose refusal confirms a crash that it reports; none unless the group has `confirmCrash: false`. */
+  readonly crashChecks: readonly TargetKey[];
+}
+
+interface Listeners {
+  /** `takeFailed` has something at that time, which may be between two ticks. */
+  readonly onUrgent?: (dueMs: number) => void;
+  /** Whether the check, which used to pass, has begun to refuse this witness. */
+  readonly isRefusing?: (check: TargetKey) => boolean;
+}
+
+/** A failure that an agent has reported. The other sites must answer after it (unheard.ts). */
+interface Failure {
+  /** Any answer after this time counts. */
+  readonly sinceMs: number;
+  /** A fresh look counts after this time. Null until the next tick: only that tells the time. */
+  lookAfterMs: number | null;
+  /** When the other sites are still to be asked. */
+  askAfterMs: readonly number[];
 }
 
 /** The usual opinion of an agent, shared as a constant. */
@@ -74,6 +96,8 @@ const GAP_FACTOR = 3;
 const GAP_HALF_LIFE_MS = 600_000;
 /** One cause may be reported this much later at another site, because agents poll what they watch. Unit: ms. */
 const REPORT_LAG_MS = 80;
+/** One cause may take this much longer to end a process at another site. Unit: ms. */
+const SPREAD_MS = 20;
 
 export class AgentWatch {
   readonly #heard = new Map<string, Heard>();
@@ -94,18 +118,16 @@ export class AgentWatch {
   } | null = null;
   /** By target: when the agent's last healthy report arrived. */
   readonly #healthyMs = new Map<TargetKey, number>();
-  /** By target whose agent reports a failure: the other sites must answer after this time (unheard.ts). */
-  readonly #failedMs = new Map<TargetKey, number>();
-  /** Failed targets that the other sites have not been asked about. */
-  readonly #unasked = new Set<TargetKey>();
-  readonly #onUrgent: ((dueMs: number) => void) | undefined;
+  /** By agent and group: when the last report with a fresh look at its processes arrived. */
+  readonly #lookedMs = new Map<string, number>();
+  readonly #failures = new Map<TargetKey, Failure>();
+  readonly #listeners: Listeners;
   #lastFailsafes: LiveStatus["agents"] = {};
   /** This witness's latest opinion of every configured agent. */
   observations: readonly Observation[] = [];
 
-  /** `onUrgent`: `takeFailed` has something at that time, which may be between two ticks. */
-  constructor(onUrgent?: (dueMs: number) => void) {
-    this.#onUrgent = onUrgent;
+  constructor(listeners: Listeners = {}) {
+    this.#listeners = listeners;
   }
 
   /** This witness has started or was paused, so it may have missed reports. */
@@ -125,6 +147,9 @@ export class AgentWatch {
     const last = this.#heard.get(report.agent)?.report;
     // An agent reports over several connections, so reports may arrive out of order.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;
+    for (const { group, looks = 0 } of last?.incarnation === report.incarnation ? report.groups : [])
+      if (looks > (this.claimOf(report.agent, group)?.looks ?? 0))
+        this.#lookedMs.set(placeOf(report.agent, group), monoMs);
     const claims = new Map(report.groups.map((claim) => [claim.group, claim]));
     this.#heard.set(report.agent, { atMonoMs: monoMs, ...this.#gapsAfter(report, monoMs), report, claims });
     for (const { group, serving } of report.groups)
@@ -175,6 +200,14 @@ export class AgentWatch {
   /** The agent's latest report on the group. */
   claimOf(agent: string, group: string): AgentGroupReport | undefined {
     return this.#heard.get(agent)?.claims.get(group);
+  }
+
+  /** The checks that would confirm the crashes in that agent's latest report. */
+  crashChecksOf(agent: string): readonly TargetKey[] {
+    if (this.#heard.get(agent)?.report.groups.some(({ data }) => data?.hasCrashed) !== true) return [];
+    return (this.#watched?.agents ?? []).flatMap((one) =>
+      one.agent === agent && this.claimOf(agent, one.group)?.data?.hasCrashed ? one.crashChecks : [],
+    );
   }
 
   /** This witness's latest opinion of one configured agent. */
@@ -237,13 +270,12 @@ export class AgentWatch {
       }),
     );
     for (const [i, { target, opinion, evidence: why }] of this.observations.entries()) {
-      if (opinion === "up") this.#failedMs.delete(target);
+      if (opinion === "up") this.#failures.delete(target);
       else if (why.kind === "definite" && before[i]?.target === target && before[i].opinion === "up") {
         // The report may have arrived up to a tick after `monoMs`.
-        const failedMs = monoMs + config.timings.tickMs + REPORT_LAG_MS;
-        this.#failedMs.set(target, failedMs);
-        this.#unasked.add(target);
-        this.#onUrgent?.(failedMs + 1);
+        const sinceMs = monoMs + config.timings.tickMs + REPORT_LAG_MS;
+        this.#failures.set(target, { sinceMs, lookAfterMs: null, askAfterMs: [] });
+        this.#listeners.onUrgent?.(monoMs);
       }
     }
     return (
@@ -255,21 +287,40 @@ export class AgentWatch {
     );
   }
 
-  /** Each agent that has reported a failure, once, as soon as the answers of other sites would count. */
+  /**
+   * Call this at each tick. Returns each agent that has reported a failure twice: when a fresh look at the other sites
+   * would count, and when any answer would. An older agent takes no such look.
+   */
   takeFailed(monoMs: number): readonly TargetKey[] {
-    const due = [...this.#unasked].filter((target) => monoMs > (this.#failedMs.get(target) ?? 0));
-    for (const target of due) this.#unasked.delete(target);
+    const due: TargetKey[] = [];
+    for (const [target, failure] of this.#failures) {
+      if (failure.lookAfterMs === null) {
+        failure.lookAfterMs = monoMs + SPREAD_MS;
+        failure.askAfterMs = [failure.lookAfterMs, failure.sinceMs];
+        for (const afterMs of failure.askAfterMs) this.#listeners.onUrgent?.(afterMs + 1);
+      }
+      if (failure.askAfterMs.some((afterMs) => monoMs > afterMs)) due.push(target);
+      failure.askAfterMs = failure.askAfterMs.filter((afterMs) => monoMs <= afterMs);
+    }
     return due;
   }
 
   /** See `HeardTimes`: a silent agent began to fail when its next good report was due. */
   timesOf(target: TargetKey): HeardTimes | undefined {
     const opinion = this.observationOf(target)?.opinion;
-    if (opinion === undefined) return undefined;
+    const watched = this.#watched?.agents[this.#watched.places.get(target) ?? -1];
+    if (opinion === undefined || watched === undefined) return undefined;
     const answeredMs = this.#healthyMs.get(target) ?? null;
     const dueMs = (answeredMs ?? 0) + (this.#watched?.terms.renewEveryMs ?? 0);
     const isDown = opinion === "down";
-    return { isDown, answeredMs, failingSinceMs: isDown ? (this.#failedMs.get(target) ?? dueMs) : null };
+    const { sinceMs = dueMs, lookAfterMs = null } = this.#failures.get(target) ?? {};
+    return {
+      isDown,
+      answeredMs,
+      failingSinceMs: isDown ? sinceMs : null,
+      lookedMs: this.#lookedMs.get(placeOf(watched.agent, watched.group)) ?? Number.NEGATIVE_INFINITY,
+      ...(lookAfterMs !== null && { lookAfterMs }),
+    };
   }
 
   /** Every configured agent, once for each group that it serves. */
@@ -283,6 +334,7 @@ export class AgentWatch {
           agentsAt(group, site).map((agent, _, neighbours) => {
             const target = targetKey(group.id, site, agentTarget(agent));
             const isQuick = targets.some((one) => isRequiredOfPrimary(one) && quickSilenceOf(one) !== null);
+            const crashChecks = group.data?.skipsConfirm ? targets.filter(isRequiredOfPrimary) : [];
             return {
               agent,
               group: group.id,
@@ -290,6 +342,7 @@ export class AgentWatch {
               neighbours,
               sinceMonoMs: since.get(target) ?? monoMs,
               isQuick,
+              crashChecks: crashChecks.map(({ id }) => targetKey(group.id, site, id)),
             };
           }),
         ),
@@ -301,7 +354,7 @@ export class AgentWatch {
   }
 
   #opinionOf(
-    { agent, group, target, neighbours, sinceMonoMs, isQuick }: Watched,
+    { agent, group, target, neighbours, sinceMonoMs, isQuick, crashChecks }: Watched,
     monoMs: number,
     timeoutMs: number,
     terms: LeaseTerms,
@@ -322,6 +375,11 @@ export class AgentWatch {
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
+    if (claim.data?.hasCrashed && crashChecks.some((check) => this.#listeners.isRefusing?.(check)))
+      return {
+        opinion: "down",
+        evidence: evidence("definite", "its database has crashed, and refuses its check"),
+      };
     const shared =
       claim.data?.facts.member === "spare" && this.#leadersTrouble(neighbours, group, monoMs - timeoutMs);
     if (shared) return { opinion: "down", evidence: evidence("definite", shared) };

@@ -157,7 +157,10 @@ export class Detector {
   readonly #options: DetectorOptions;
   readonly #schedules = new Map<TargetKey, Schedule>();
   readonly #paths = new Map<string, Path>();
-  readonly #agents = new AgentWatch((dueMs) => this.#options.onUrgent?.(dueMs));
+  readonly #agents = new AgentWatch({
+    onUrgent: (dueMs) => this.#options.onUrgent?.(dueMs),
+    isRefusing: (check) => this.#schedules.get(check)?.watch.hasBegunToRefuse === true,
+  });
   readonly #heartbeats = new HeartbeatWatch();
   readonly #pace = new ProbePace();
   #config: ClusterConfig;
@@ -351,6 +354,7 @@ export class Detector {
   onAgentReport(report: AgentReport, nowMs: number): void {
     this.#passTo(nowMs);
     this.#agents.onReport(report, nowMs);
+    for (const check of this.#agents.crashChecksOf(report.agent)) this.askAgain(check, nowMs);
     this.#evaluateAgents(nowMs);
   }
 
@@ -375,6 +379,8 @@ export class Detector {
     if (schedule === undefined || running === undefined) return stalled;
     const changed = this.#takeResult(schedule, result, running, nowMs);
     if (result.kind === "definite") this.#confirm(schedule, nowMs);
+    // The refusal may confirm a crash that an agent has reported.
+    if (result.kind === "definite" && schedule.group.data?.skipsConfirm) this.#evaluateAgents(nowMs);
     if (changed && schedule.watch.opinion === "down") this.#probeUnheard(schedule.group, nowMs);
     else if (result.kind === "ok") this.#noteHeard(schedule.group);
     return this.#onFresh(target) || changed;

@@ -120,6 +120,11 @@ export class TargetWatch {
     return this.#definites;
   }
 
+  /** It has passed before, so its failures are not those of a mistyped check. */
+  get hasBegunToRefuse(): boolean {
+    return this.#definites > 0 && this.#answeredMs !== null;
+  }
+
   /** When the next probe to confirm the failures is due; null if there is nothing to confirm, or no hurry. */
   get confirmAtMs(): number | null {
     const { confirmMs, fall } = this.config;

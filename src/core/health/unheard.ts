@@ -36,6 +36,13 @@ export interface HeardTimes {
   readonly lapses?: readonly Lapse[];
   /** When it recovered, if so recently that a site that failed with it may not be back yet; otherwise absent. */
   readonly recoveredMs?: number;
+  /**
+   * Only for an agent, whose reports lag behind what it polls: when it last reported a fresh look at its processes.
+   * Minus infinity if it never has.
+   */
+  readonly lookedMs?: number;
+  /** For a failure that an agent has reported: a fresh look after this time counts, even before `failingSinceMs`. */
+  readonly lookAfterMs?: number;
 }
 
 /** Undefined: nothing is known of that target yet. */
@@ -53,11 +60,11 @@ export function unheardSites(
   return groups.flatMap((group) => {
     const sites = group.sites.map((at) => ({ site: at.site, ...timesOfSite(group, at, timesOf) }));
     const failing = sites.filter(({ isDown }) => isDown || from === "any failure");
-    return failing.flatMap(({ site: since, failingSinceMs }) =>
+    return failing.flatMap(({ site: since, failingSinceMs, lookAfterMs }) =>
       sites
-        .filter(({ site, isDown, answeredMs, recoveredMs }) => {
+        .filter(({ site, isDown, answeredMs, lookedMs, recoveredMs }) => {
           if (site === since || isDown || failingSinceMs === null) return false;
-          return answeredMs <= failingSinceMs || failingSinceMs < recoveredMs;
+          return (answeredMs <= failingSinceMs && lookedMs <= lookAfterMs) || failingSinceMs < recoveredMs;
         })
         .map(({ site }) => ({ group: group.id, site, since })),
     );
@@ -73,7 +80,7 @@ function timesOfSite(
   group: GroupConfig,
   { site, targets, anyAgent }: GroupSite,
   timesOf: TimesOf,
-): HeardTimes & { readonly answeredMs: number; readonly recoveredMs: number } {
+): HeardTimes & Readonly<Record<"answeredMs" | "recoveredMs" | "lookedMs" | "lookAfterMs", number>> {
   const timesAt = (name: string): HeardTimes | undefined => timesOf(targetKey(group.id, site, name));
   // A standby does not have to answer the checks of a primary.
   const required = targets
@@ -84,12 +91,18 @@ function timesOfSite(
   const all = [...required.map(timesAt), ...(anyAgent === true && well.length > 0 ? well : agents)];
   const isDown = all.some((times) => times?.isDown === true);
   const failing = all.flatMap((times) =>
-    times?.failingSinceMs == null || times.isDown !== isDown ? [] : [times.failingSinceMs],
+    times?.failingSinceMs == null || times.isDown !== isDown
+      ? []
+      : { sinceMs: times.failingSinceMs, lookAfterMs: times.lookAfterMs ?? times.failingSinceMs },
   );
   return {
     isDown,
     answeredMs: Math.min(...all.map((times) => times?.answeredMs ?? Number.NEGATIVE_INFINITY)),
     recoveredMs: Math.max(...all.map((times) => times?.recoveredMs ?? Number.NEGATIVE_INFINITY)),
-    failingSinceMs: failing.length === 0 ? null : Math.max(...failing),
+    failingSinceMs: failing.length === 0 ? null : Math.max(...failing.map(({ sinceMs }) => sinceMs)),
+    lookedMs: Math.min(
+      ...all.map((times) => times?.lookedMs ?? times?.answeredMs ?? Number.NEGATIVE_INFINITY),
+    ),
+    lookAfterMs: Math.max(...failing.map(({ lookAfterMs }) => lookAfterMs)),
   };
 }

@@ -207,11 +207,24 @@ export class Database {
   /** Why a database that should be writable cannot be made so. */
   get trouble(): string | null {
     if (this.#reply?.held == null || !this.#reply.serve) return null;
-    if (!this.blocksClients) return this.#writes.trouble;
+    const ofWrites = this.#writes.trouble(this.#hasSynced);
+    if (!this.blocksClients) return ofWrites;
     if (this.#check.behind !== undefined)
       return describeBehind(this.#check.behind, this.#self.group, this.#self.site);
     const failure = this.#promotionFailure;
-    return failure === undefined ? this.#writes.trouble : `the database cannot be made writable: ${failure}`;
+    return failure === undefined ? ofWrites : `the database cannot be made writable: ${failure}`;
+  }
+
+  /** This is the source, and another site has every write that it has acknowledged. */
+  get #hasSynced(): boolean {
+    return this.#isSource && this.#data?.isSynchronous === true && this.#data.source?.synced.length !== 0;
+  }
+
+  /** Whether the witnesses may act on a crash at once. The end of a lease kills the server too, but is no crash. */
+  #hasCrashed(monoMs: number): boolean {
+    const isLeased = this.#state.kind === "leased" && monoMs < this.#state.untilMonoMs;
+    const isPrimary = this.#reply?.held != null && this.#reply.serve && !this.#data?.isOnHold;
+    return this.#facts.hasCrashed === true && this.#hasSynced && isLeased && isPrimary;
   }
 
   get #promotionFailure(): string | undefined {
@@ -248,6 +261,7 @@ export class Database {
           source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
         ...(resumedWithout && { resumedWithout }),
         ...(restart && { restart }),
+        ...(this.#hasCrashed(monoMs) && { hasCrashed: true }),
         ...(this.#confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),
       },
@@ -337,9 +351,10 @@ export class Database {
     if (before === UNREAD) this.#upstream.triedAtMonoMs = monoMs;
     if (role !== before.role || following !== before.following || member !== before.member)
       this.#context.isReportDue = true;
+    if (facts.hasCrashed !== before.hasCrashed) this.#context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
     this.#confirmations.onRead(facts, confirmed?.position ?? 0);
-    this.#writes.onRead(this.#writeFailure(facts), monoMs);
+    this.#writes.onRead(this.#writeFailure(facts), facts.isSilent === true, monoMs);
     const job = this.#jobs.running;
     const isByOthers = before !== UNREAD && !mayStopServer(job) && !this.#mayHaveGivenUp;
     this.#downtime.onRead(role, monoMs, { isPromoting: job?.kind === "promote", isByOthers });

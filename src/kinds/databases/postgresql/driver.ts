@@ -58,6 +58,10 @@ export class Postgresql extends Driver implements Database {
     return writablePaths(this.#server.config.data);
   }
 
+  override async read(): Promise<DataFacts> {
+    return this.#reader.silence.addTo(await super.read());
+  }
+
   protected readServer(isJobRunning: boolean): Promise<DataFacts> {
     return this.#reader
       .read(isJobRunning)
@@ -145,6 +149,7 @@ export class Postgresql extends Driver implements Database {
 
   async close(): Promise<void> {
     this.#reader.session.end();
+    this.#reader.silence.close();
     this.#server.sql.end();
     this.#server.close();
   }

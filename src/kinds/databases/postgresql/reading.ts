@@ -4,12 +4,14 @@ import type { DataFacts } from "../../../core/model/database/data.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { silent } from "../driver.js";
+import { CrashWatch } from "./crash.js";
 import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
 import { BLOCKER } from "./replay.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, NO_STANDBY, slotOf, standbyNames } from "./settings.js";
+import { SilenceWatch } from "./silence.js";
 import { StopWatch } from "./stops.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
@@ -90,7 +92,9 @@ const ASSUMED_SPEED = 32_000;
 export class Reader {
   readonly session: Session;
   readonly writes: Writes;
+  readonly silence: SilenceWatch;
   readonly #server: Server;
+  readonly #crashes: CrashWatch;
   readonly #streams: Streams;
   readonly #stops: StopWatch;
   /** The reading since which replay has been behind. */
@@ -102,13 +106,16 @@ export class Reader {
     this.#streams = streams;
     this.#server = server;
     this.#stops = new StopWatch(server);
+    this.#crashes = new CrashWatch(server);
+    this.silence = new SilenceWatch(server);
     this.session = server.local({ onlyReads: true });
     this.writes = new Writes(this.session);
   }
 
   async read(isJobRunning: boolean): Promise<DataFacts> {
     const server = this.#server;
-    if ((await readPidFile(server)).status === "stopping") {
+    const pidFile = await readPidFile(server);
+    if (pidFile.status === "stopping") {
       // A smart shutdown waits for every connection.
       this.session.close();
       server.sql.close();
@@ -118,9 +125,18 @@ export class Reader {
       (text): Primary | Standby => JSON.parse(text),
       (error: Error) => error,
     );
-    if (row instanceof Error)
-      return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message, isJobRunning);
+    if (row instanceof Error) {
+      if (wasOpen) return this.read(isJobRunning);
+      const [facts, hasCrashed] = await Promise.all([
+        this.#withoutAnswer(row.message, isJobRunning),
+        this.#crashes.hasCrashed(),
+      ]);
+      return { ...facts, ...(hasCrashed && { hasCrashed }) };
+    }
     this.#stops.onAnswered();
+    this.silence.onAnswered();
+    // Patroni restarts the server itself.
+    if (!server.isUnderPatroni) await this.#crashes.onAnswered(pidFile.pid);
     // Jobs get their connection before they need it: by then the server may be full.
     if (!wasOpen && !isJobRunning) void server.role(new AbortController().signal);
     const written = "names" in row ? row.timeline : undefined;
