@@ -89,9 +89,15 @@ function editedGroup(group: GroupConfig, edit: ConfigEdit, site: string, number:
   return { ...group, sites: group.sites.map((at) => (at.site === site ? editedSite(at, edit, number) : at)) };
 }
 
-function editedData({ applyMs }: DataConfig, number: number): DataConfig {
+function editedData({ applyMs, skipsConfirm }: DataConfig, number: number): DataConfig {
   const lossBytes = LOSSES[number % LOSSES.length] ?? null;
-  return { lossBytes, applyMs, ...(lossBytes === null && number % 2 === 1 && { isStrict: true }) };
+  if (lossBytes !== null) return { lossBytes, applyMs };
+  return {
+    lossBytes,
+    applyMs,
+    ...(number % 2 === 1 && { isStrict: true }),
+    ...(skipsConfirm && { skipsConfirm }),
+  };
 }
 
 function editedSite(at: GroupSite, edit: ConfigEdit, number: number): GroupSite {

@@ -56,6 +56,8 @@ export interface ClusterShape {
   readonly dataLoss?: number | "none";
   /** `data.strict`, with a `dataLoss` of "none". */
   readonly dataStrict?: boolean;
+  /** `data.confirmCrash: false`, with a `dataLoss` of "none". */
+  readonly dataSkipsConfirm?: boolean;
   /** Agents reach each other only through witnesses. */
   readonly relayedOnly?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
@@ -257,6 +259,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
             lossBytes: loss === "none" ? null : loss,
             applyMs: 1000,
             ...(shape.dataStrict && { isStrict: true }),
+            ...(shape.dataSkipsConfirm && { skipsConfirm: true }),
           },
         }),
     ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),

@@ -70,6 +70,7 @@ function withData(plan: Plan): Plan {
     ...plan.cluster,
     dataLoss,
     ...(dataLoss === "none" && new Dice(plan.seed, "strict").chance(0.4) && { dataStrict: true }),
+    ...(dataLoss === "none" && new Dice(plan.seed, "crashes").chance(0.6) && { dataSkipsConfirm: true }),
     promotionChecks: false,
   };
   const targets = faultTargetsOf(cluster, dice);
@@ -110,12 +111,28 @@ function withData(plan: Plan): Plan {
     ...moves,
     ...longAilments(new Dice(plan.seed, "write failures"), WRITE_AILMENTS, targets.sites, stormMs),
     ...longAilments(new Dice(plan.seed, "chores"), CHORE_AILMENTS, targets.sites, stormMs),
+    ...freezes(new Dice(plan.seed, "freezes"), targets.sites),
     ...draw(dice.spread(3, 30), "data_move", ...chosen),
   ]
     .map((fault) => ({ ...fault, atMs: fault.atMs + quietMs }))
     .sort((a, b) => a.atMs - b.atMs);
   const ending: Ending = { kind: kind === "restore" || kind === "takeover" ? "restore" : "data" };
   return { ...plan, cluster, stormMs: stormMs + quietMs, faults, ending, ...(isCalm && { loss: 0 }) };
+}
+
+/** A server freezes early, for about as long as its agent waits. */
+function freezes(dice: Dice, sites: readonly string[]): Fault[] {
+  if (!dice.chance(0.3)) return [];
+  const [atMs, forMs] = [dice.between(0, 1000), dice.between(18_000, 24_000)];
+  return [
+    {
+      kind: "data_ailment",
+      site: dice.pick([...sites, ...sites.slice(0, 1)]),
+      ailment: "frozen",
+      atMs,
+      forMs,
+    },
+  ];
 }
 
 /** Many last long enough to be reported, which the other ailments seldom do. */

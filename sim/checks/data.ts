@@ -14,6 +14,7 @@ import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { type Excuses, NO_EXCUSES } from "./conditions.js";
+import { watchBreakdowns } from "./data-breakdowns.js";
 import { isRecorded, SetbackWindow } from "./data-setbacks.js";
 import { watchWrites } from "./data-writes.js";
 
@@ -23,6 +24,7 @@ const UNSEEN_MS = 2000;
 export function watchData(world: World, hosts: Hosts, excuses: Excuses = NO_EXCUSES): void {
   for (const group of new Set(hosts.all.flatMap(({ databases }) => [...databases.keys()]))) {
     watchWrites(world, hosts, group);
+    watchBreakdowns(world, hosts, group);
     const check = new DataCheck(group, hosts, excuses);
     world.watch({
       onState: ({ witness }) => void (witness && check.onState(witness.state, world.agenda.nowMs)),

@@ -1,6 +1,7 @@
 /**
  * An agent reports the end of a watched process as soon as it has lasted for `confirm` (S4), and neither before that
- * nor after the process is back (S5). Times are those of the agent's own ticks.
+ * nor after the process is back (S5). It never claims to have just seen a process that has ended. Times are those of
+ * the agent's own ticks.
  */
 import { FEW_GROUPS, GAP_PER_GROUP_MS } from "../../src/core/model/agents/agent-pace.js";
 import { type Host, PROCESS_CONFIRM_MS, PROCESS_ENDED } from "../hosts/host.js";
@@ -15,6 +16,8 @@ interface Told {
   /** By group. */
   readonly absentSinceMs: Map<string, number>;
   readonly hasTrouble: Map<string, boolean>;
+  /** How many prompts came while the process ran. */
+  looks: number;
 }
 
 export function watchProcesses(hosts: Hosts): void {
@@ -28,9 +31,11 @@ export function watchProcesses(hosts: Hosts): void {
       nowMs: host.clock.monoMs(0),
       absentSinceMs: new Map(),
       hasTrouble: new Map(),
+      looks: 0,
     };
     runs.set(host, told);
     if (input.kind === "tick" || input.kind === "restored") told.nowMs = input.monoMs;
+    if (input.kind === "prompted" && host.processEndedAtMs === null) told.looks++;
     if (input.kind === "stop") told.isStopping = true;
     if (told.isStopping) return;
     const { nowMs, absentSinceMs, hasTrouble } = told;
@@ -40,8 +45,13 @@ export function watchProcesses(hosts: Hosts): void {
     const isOver = (group: string, forMs = 0): boolean =>
       nowMs - (absentSinceMs.get(group) ?? nowMs) >= PROCESS_CONFIRM_MS + forMs;
     for (const effect of effects)
-      for (const { group, trouble } of effect.kind === "report" ? effect.report.groups : []) {
+      for (const { group, trouble, looks = 0 } of effect.kind === "report" ? effect.report.groups : []) {
         hasTrouble.set(group, trouble !== null);
+        if (looks > told.looks)
+          throw new Violation(
+            "S5 LookIsTrue",
+            `${host.agent} claims to have seen the ended process of ${group}`,
+          );
         if (trouble === PROCESS_ENDED && !isOver(group))
           throw new Violation(
             "S5 NoFalseAlarm",

@@ -40,7 +40,7 @@ export const DATA: Family<Extract<FaultKind, `data_${string}` | "reboot">> = {
     draw: (dice, { sites }) => ({ site: dice.pick(sites), isRestarted: dice.chance(0.5) }),
     begin: (context, { site, isRestarted }) => {
       const { database } = jobsAt(context, site);
-      database.crash();
+      database.crash(isRestarted);
       return () => (isRestarted ? database.start() : undefined);
     },
   },

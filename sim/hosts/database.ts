@@ -55,7 +55,8 @@ export const AILMENTS = [
 export const WRITE_AILMENTS = ["full", "cramped", "refusing", "recovering"] as const;
 /** `reader`: a query holds up a standby's replay. `backlog`: it has done so for too long. `untidy`: it needs upkeep. */
 export const CHORE_AILMENTS = ["reader", "backlog", "untidy"] as const;
-export type Ailment = (typeof AILMENTS | typeof WRITE_AILMENTS | typeof CHORE_AILMENTS)[number];
+/** `frozen`: like `hung`, but the kernel accepts connections for it, so its check passes. */
+export type Ailment = (typeof AILMENTS | typeof WRITE_AILMENTS | typeof CHORE_AILMENTS)[number] | "frozen";
 
 export interface DatabaseMachine {
   readonly agenda: Agenda;
@@ -105,7 +106,7 @@ export class Database {
   onDiscarded: (writes: readonly Write[]) => void = () => undefined;
   onDeadline: () => void = () => undefined;
   /** What the agent can find out about the stopped server. */
-  #stop: Pick<DataFacts, "whyStopped" | "isStartRefused"> = {};
+  #stop: Pick<DataFacts, "whyStopped" | "isStartRefused" | "hasCrashed"> = {};
   #untilUptimeMs = Number.POSITIVE_INFINITY;
   readonly #stopMs: number;
   #waiting: Write[] = [];
@@ -130,7 +131,11 @@ export class Database {
   }
 
   get isWorking(): boolean {
-    return this.state !== "stopped" && !this.ailments.has("hung") && !this.machine.isAsleep();
+    return this.state !== "stopped" && !this.isHung && !this.machine.isAsleep();
+  }
+
+  get isHung(): boolean {
+    return this.ailments.has("hung") || this.ailments.has("frozen");
   }
 
   get isAnswering(): boolean {
@@ -195,7 +200,8 @@ export class Database {
     if (state === "stopped")
       return { ...silent, ...this.#stop, role: state, startsWritable: this.startsWritable };
     if (this.ailments.has("recovering")) return { ...silent, role: "unknown", isRecovering: true };
-    if (!this.isAnswering) return { ...silent, role: "unknown", problem: "no answer" };
+    if (!this.isAnswering)
+      return { ...silent, role: "unknown", problem: "no answer", ...(this.isHung && { isSilent: true }) };
     const end = { timeline: log.at(-1)?.timeline ?? "", position: log.length * WRITE_BYTES };
     const facts = {
       ...silent,
@@ -236,8 +242,8 @@ export class Database {
       return { writeFailure: { why, isStorage: true }, disk: { why, hasFailed: true } };
     }
     // An agent that is refused cannot see that the server is read-only.
-    const visible = ailments.has("unreadable") ? (["hung"] as const) : (["hung", "refusing"] as const);
-    const cause = visible.find((one) => ailments.has(one));
+    const isRefusing = ailments.has("refusing") && !ailments.has("unreadable");
+    const cause = this.isHung ? "hung" : isRefusing && "refusing";
     return {
       ...(cause && this.state === "primary" && { writeFailure: { why: `it is ${cause}`, isStorage: false } }),
       ...(ailments.has("cramped") && { disk: { why: "its disk is nearly full", hasFailed: false } }),
@@ -298,9 +304,11 @@ export class Database {
     else this.state = this.startsWritable ? "primary" : "standby";
   }
 
-  crash(): void {
+  /** `isRestarted`: its unit will start it again. */
+  crash(isRestarted = false): void {
+    const hasCrashed = this.state !== "stopped" && !isRestarted;
     this.kill();
-    this.#stop = { whyStopped: "it has crashed" };
+    this.#stop = { whyStopped: "it has crashed", ...(hasCrashed && { hasCrashed }) };
   }
 
   kill(): void {
@@ -313,6 +321,7 @@ export class Database {
     this.stops++;
     this.promotesAtMs = null;
     this.ailments.delete("hung");
+    this.ailments.delete("frozen");
     this.#waiting = [];
     this.#confirmed.clear();
   }

@@ -93,6 +93,8 @@ export class Host {
   failedAtMs = Number.NEGATIVE_INFINITY;
   /** Since when its watched process is absent; null: it runs. Unit: ms, virtual. */
   processEndedAtMs: number | null = null;
+  /** False: only a search could tell whether that process runs, so a prompt finds nothing out. */
+  canLook = true;
   /** When it was last stopped, frozen or asleep, or its clock was set. Unit: ms, virtual. */
   disturbedAtMs = 0;
   /** The next process runs a release without the failsafe. */
@@ -272,9 +274,11 @@ export class Host {
       this.#when(() => this.#input(incarnation, { kind: "checked", group, faults }));
   }
 
-  setProcess(state: "runs" | "ended"): void {
+  /** `pollMs`: the time until the agent's next poll. */
+  setProcess(state: "runs" | "ended", pollMs = 0): void {
     this.processEndedAtMs = state === "runs" ? null : this.#around.agenda.nowMs;
-    this.#watch(this.#incarnation);
+    if (pollMs === 0) this.#watch(this.#incarnation);
+    else this.#around.agenda.in(pollMs, () => this.#watch(this.#incarnation));
   }
 
   #watch(incarnation: number): void {
@@ -514,7 +518,12 @@ export class Host {
     const heard =
       this.isOlder && input.kind === "reply" ? { ...input, reply: olderReply(input.reply) } : input;
     const incarnation = this.#incarnation;
-    this.#when(() => this.#input(incarnation, heard));
+    this.#when(() => this.#input(incarnation, heard.kind === "prompted" ? this.#look() : heard));
+  }
+
+  #look(): AgentInput {
+    const running = this.processEndedAtMs === null && this.canLook ? [0] : [];
+    return { kind: "prompted", running: Object.fromEntries(this.groups.map((group) => [group, running])) };
   }
 
   get #monoMs(): number {

@@ -8,7 +8,8 @@ export function probeDatabases({ outside }: World, hosts: Hosts): void {
     const [group = "", site, name] = target.split("/");
     const database = hosts.databases(group).find((one) => one.site === site);
     if (name !== "web" || database === undefined || database.isWorking) return null;
-    if (database.state !== "stopped") return "silent";
+    if (database.state !== "stopped")
+      return database.ailments.has("frozen") && !database.machine.isAsleep() ? null : "silent";
     const hasSpare = hosts.all.some(
       (host) => host.site === site && host.isRunning && host.databases.get(group)?.isLeader === false,
     );

@@ -60,6 +60,14 @@ test("a site may need any one of its databases' agents, and should then check an
   assert.deepEqual(paths(elects("fence: { agent: { stop: 5s } }")), ["groups.shop.sites.a.agents"]);
 });
 
+test("`confirmCrash: false` needs `loss: none`, and only that value is stored", () => {
+  assert.deepEqual(paths(withLoss("1MB, confirmCrash: false")), ["groups.shop.data.confirmCrash"]);
+  const { config } = accept(withLoss("none, confirmCrash: true"));
+  assert.deepEqual(config, accept(withLoss("none")).config);
+  const changes = differencesOf(config, accept(withLoss("none, confirmCrash: false")).config);
+  assert.match(changes.map(({ text }) => text).join(), /confirmCrash \w+ → \w+$/);
+});
+
 test("`strict` needs `loss: none`, and is stored only when it is on", () => {
   assert.deepEqual(paths(withLoss("1MB, strict: true")), ["groups.shop.data.strict"]);
   const { config } = accept(withLoss("none, strict: false"));

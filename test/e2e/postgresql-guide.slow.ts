@@ -215,6 +215,30 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
   });
 });
 
+scene(
+  "a crash skips `confirm` only if systemd will not restart the server",
+  { data: DATA.replace("none", "none, confirmCrash: false"), database: DATABASE },
+  async (operator, t) => {
+    const [a, b] = [operator.on.systemd("a"), operator.on.systemd("b")];
+    const crashes = async (): Promise<number> =>
+      (await operator.type("pointsman history shop")).match(/its database has crashed/g)?.length ?? 0;
+    await act(t, "Debian's unit leaves a dead postmaster alone", async () => {
+      await a.run(KILL.replace("--signal", "--kill-who main --signal"));
+      await operator.settled("b");
+      assert.notEqual(await crashes(), 0);
+    });
+    await act(t, "a unit with Restart= does not", async () => {
+      const before = await crashes();
+      await b.addUnits({
+        "postgresql@.service.d/restart.conf": "[Service]\nRestart=on-failure\nRestartSec=1h",
+      });
+      await b.run(KILL);
+      await operator.settled("a");
+      assert.equal(await crashes(), before);
+    });
+  },
+);
+
 const SPACE = "install -d -o postgres /var/lib/fast";
 const PGBACKREST = `printf '%s\\n' '[global]' repo1-bundle=y compress-type=lz4 start-fast=y \\
   '[shop]' pg1-path=/var/lib/postgresql/15/main > /etc/pgbackrest.conf

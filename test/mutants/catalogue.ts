@@ -1,6 +1,7 @@
 /** All mutants, in the order of the table. */
 
 import { ACCESS } from "./catalogue/access.js";
+import { BREAKDOWNS } from "./catalogue/breakdowns.js";
 import { COLD_STANDBY } from "./catalogue/cold-standby.js";
 import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
@@ -66,6 +67,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DATA_REPORTS,
   ...GAPS,
   ...DATA_WRITES,
+  ...BREAKDOWNS,
   ...DATA_WAITS,
   ...REMOVED_GROUPS,
   ...LIVE_SERVICE,

@@ -1,5 +1,6 @@
 /** What a failover waits for between the confirmation of a failure and the grant. */
 import assert from "node:assert/strict";
+import { watchProcesses } from "../../sim/checks/processes.js";
 import { PROCESS_CONFIRM_MS } from "../../sim/hosts/host.js";
 import { Violation } from "../../sim/violation.js";
 import { siteId } from "../../src/core/base/ids.js";
@@ -100,6 +101,41 @@ scenario("one cause that ends the watched process at both sites moves nothing", 
   scene.host("a-1").setProcess("ended");
   scene.world.run(20);
   scene.host("b-1").setProcess("ended");
+  scene.world.run(3 * RARELY_MS);
+  assert.equal(scene.group()?.lastEpoch, 1);
+});
+
+/** The time from the report of a's failure to the decision. Unit: ms. */
+function decisionMs(scene: Scene): number {
+  const fromMs = scene.world.agenda.nowMs + PROCESS_CONFIRM_MS;
+  scene.host("a-1").setProcess("ended");
+  scene.until("the failover is decided", () => scene.group()?.plan?.kind === "failover");
+  return scene.world.agenda.nowMs - fromMs;
+}
+
+scenario("a standby that looks at its process when asked saves the wait for its next poll", (seed) => {
+  const [asked, polling] = [withRareReports(seed), withRareReports(seed)];
+  polling.host("b-1").canLook = false;
+  const [askedMs, pollingMs] = [decisionMs(asked), decisionMs(polling)];
+  if (askedMs > pollingMs - 30 || pollingMs > 400)
+    throw new Violation("S4 StandbyIsAsked", `${askedMs} ms with a look, and ${pollingMs} ms without`);
+});
+
+scenario("a look finds the end of a process before the standby's next poll does", (seed) => {
+  const scene = withRareReports(seed);
+  watchProcesses(scene.hosts);
+  scene.host("a-1").setProcess("ended");
+  scene.host("b-1").setProcess("ended", 50);
+  scene.world.run(3 * RARELY_MS);
+  assert.equal(scene.group()?.lastEpoch, 1);
+});
+
+scenario("a look from before a failure does not vouch for the standby", (seed) => {
+  const scene = withRareReports(seed);
+  scene.host("b-1").hear({ kind: "prompted" });
+  scene.world.run(50);
+  scene.host("a-1").setProcess("ended");
+  scene.host("b-1").setProcess("ended", 50);
   scene.world.run(3 * RARELY_MS);
   assert.equal(scene.group()?.lastEpoch, 1);
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { findProcess } from "../../../src/agent/host/find-process.js";
-import { watchProcess } from "../../../src/agent/host/watch-process.js";
+import { type Look, watchProcess } from "../../../src/agent/host/watch-process.js";
 import type { ProcessWatch } from "../../../src/config/host-config.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
@@ -63,13 +63,16 @@ function scene(t: TestContext) {
       const told: string[] = [];
       const onFound: Parameters<typeof watchProcess>[1] = (found) =>
         void told.push(!("why" in found) ? "runs" : found.why);
-      void watchProcess({ kind, name: watched, ...RULE }, onFound, ending.signal);
+      let look: Look = () => false;
+      void watchProcess({ kind, name: watched, ...RULE }, onFound, ending.signal, (next) => {
+        look = next;
+      });
       const hears = (count: number) =>
         until(`${count} changes`, async () => {
           await advance(t, STEP_MS);
           return told.length >= count;
         });
-      return { told, hears };
+      return { told, hears, look: () => look() };
     },
   };
 }
@@ -91,6 +94,18 @@ test("by its pid file: it is missing, starts, is stopped, hands over to a succes
   second.kill("SIGKILL");
   await hears(3);
   assert.deepEqual(told, [`there is no ${file}`, "runs", `process ${second.pid} of ${file} has ended`]);
+});
+
+test("a look sees the end of a process before the next poll does", async (t) => {
+  const { name, start, watch } = scene(t);
+  const child = await start();
+  const { told, hears, look } = watch("process", name);
+  assert.equal(look(), false);
+  await hears(1);
+  assert.equal(look(), true);
+  child.kill("SIGKILL");
+  await once(child, "exit");
+  assert.deepEqual([look(), told], [false, ["runs"]]);
 });
 
 test("by its name: it runs while any process has that name", async (t) => {

@@ -32,6 +32,7 @@ const PLAIN: Parts = { moves: ["start/", ...MOVES], storage: REST };
 const OF_POSTGRESQL: Parts = {
   moves: MOVES,
   commits: ["start/", "sync/", "pool/", "hazard/", "strict/"],
+  breakdowns: ["breakdown/"],
   storage: STORAGE,
   copies: ["copy/", "slots/", "scale/"],
   settings: REST,

@@ -12,7 +12,7 @@ export const DATA_WRITES: readonly Mutant[] = [
     "a storage error moves nothing",
     "S4 FaultIsActedUpon",
     "a full disk is reported",
-    agent("database/database", "return this.#writes.trouble;", "return null;"),
+    agent("database/database", "return ofWrites;", "return null;"),
   ),
   bug(
     "Z61",

@@ -607,7 +607,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a check that has failed for days vouches for a site that dies today",
     from: OWN,
     breaks: "S5 OneCauseMovesNothing",
-    edits: [health("unheard", "Math.max(...failing)", "Math.min(...failing)")],
+    edits: [health("unheard", "null : Math.max(...failing", "null : Math.min(...failing")],
   },
   {
     id: "P56",

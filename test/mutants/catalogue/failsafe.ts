@@ -646,14 +646,14 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "a failure that an agent reports counts only from its next regular report",
     ...STUCK,
     scenario: quick("exit of a watched process"),
-    edits: [health("agent-watch", "this.#failedMs.get(target) ?? dueMs", "dueMs")],
+    edits: [health("agent-watch", "this.#failures.get(target) ?? {}", "{}")],
   },
   {
     id: "S74",
     what: "the standbys are not asked when an agent reports a failure",
     ...STUCK,
     scenario: quick("exit of a watched process"),
-    edits: [health("agent-watch", "this.#unasked.add(target);", "")],
+    edits: [health("agent-watch", "due.push(target);", ";")],
   },
   {
     id: "S75",

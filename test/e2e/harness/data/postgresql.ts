@@ -18,6 +18,7 @@ import { copyCases } from "./copy-acts.js";
 import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import { largeDatabase } from "./large-database.js";
 import { PGBENCH } from "./pgbench.js";
+import { BREAKDOWN_CASES } from "./postgresql-breakdowns.js";
 import { type Connection, open, PORT } from "./postgresql-client.js";
 import { COMMIT_CASES } from "./postgresql-commits.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
@@ -287,6 +288,7 @@ export const POSTGRESQL: Kind = {
   cases: [
     ...POSTGRESQL_HAZARDS,
     ...COMMIT_CASES,
+    ...BREAKDOWN_CASES,
     ...readerCases(SYNC),
     ...TLS_CASES,
     ...copyCases("postgresql"),

@@ -1,0 +1,4 @@
+/** Debian's PostgreSQL: crashes, freezes and overload. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);
