@@ -8,6 +8,7 @@ import { isUnbuilt } from "../core/model/database/unbuilt-standby.js";
 import type { SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import { primaryOf } from "../core/model/status/diagnose.js";
 import {
+  breakdownIn,
   planWaits,
   reworded,
   withoutEpochs,
@@ -263,8 +264,11 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
   }
   const mayReturn =
     plan.kind === "failover" && isAtRest && plan.from !== null && report.readiness?.to === plan.from;
+  // The fence has ended that server, so nothing else here shows what was wrong.
+  const breakdown = plan.kind === "failover" ? breakdownIn(plan.reason) : undefined;
   return [
     ...lines,
+    ...(breakdown === undefined ? [] : [`left ${plan.from}, whose agent said: ${breakdown}`]),
     ...plan.steps.flatMap((step) => stepTrouble(step) ?? []).map(paint.red),
     ...(mayReturn ? [`to move back: pointsman switchover ${group.id} --to ${plan.from} --wait`] : []),
   ];

@@ -69,6 +69,11 @@ export function withoutEvidence(sentence: string): string {
     .replace(/: site \S+ is primary and down; site \S+ is up and stable/, "");
 }
 
+/** The crash or freeze that a failover's reason quotes from the old primary's agent, if any. */
+export function breakdownIn(reason: string): string | undefined {
+  return /\((its database (?:has crashed|is frozen)[^()]*)\)/.exec(reason)?.[1];
+}
+
 export function withoutPrimaryDown(sentence: string): string {
   return sentence.replace(/^site \S+ is primary and down(, and|;) /, "");
 }

@@ -114,6 +114,11 @@ export class Reader {
 
   async read(isJobRunning: boolean): Promise<DataFacts> {
     const server = this.#server;
+    // First, because a failover waits for this reading, and a psql that fails takes longer.
+    if (await this.#crashes.hasCrashed()) {
+      this.session.close();
+      return { ...(await this.#withoutAnswer("its postmaster has died", isJobRunning)), hasCrashed: true };
+    }
     const pidFile = await readPidFile(server);
     if (pidFile.status === "stopping") {
       // A smart shutdown waits for every connection.
@@ -125,14 +130,8 @@ export class Reader {
       (text): Primary | Standby => JSON.parse(text),
       (error: Error) => error,
     );
-    if (row instanceof Error) {
-      if (wasOpen) return this.read(isJobRunning);
-      const [facts, hasCrashed] = await Promise.all([
-        this.#withoutAnswer(row.message, isJobRunning),
-        this.#crashes.hasCrashed(),
-      ]);
-      return { ...facts, ...(hasCrashed && { hasCrashed }) };
-    }
+    if (row instanceof Error)
+      return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message, isJobRunning);
     this.#stops.onAnswered();
     this.silence.onAnswered();
     // Patroni restarts the server itself.

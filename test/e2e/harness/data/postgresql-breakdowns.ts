@@ -134,7 +134,7 @@ const overloaded: Act = async (scene, { primary }) => {
 
 export const BREAKDOWN_CASES: readonly Case[] = on(
   "breakdown",
-  { ...SYNC, data: { confirmCrash: false }, probes: PROBES },
+  { ...SYNC, data: { confirmCrash: false }, check: PROBES },
   {
     killed,
     "postmaster-killed": postmasterKilled,

@@ -26,8 +26,8 @@ export interface Setup {
   readonly lossBytes: number | null;
   /** Further keys of the group's `data`. */
   readonly data?: object;
-  /** The `probes` of the witnesses' file. */
-  readonly probes?: object;
+  /** Further keys of each site's check. */
+  readonly check?: object;
   /** The tie-breaker's host has a database too, as site c. */
   readonly hasThirdSite?: boolean;
   /** Further keys of the group. */
@@ -115,7 +115,8 @@ export class DataScene {
       service: { port: kind.port, setUp },
       edit: async (document, network) => {
         const { groups } = document;
-        if (setup.probes) document.probes = setup.probes;
+        const written = groups[GROUP] as { sites: Record<string, { targets: { service: object } }> };
+        for (const { targets } of Object.values(written.sites)) Object.assign(targets.service, setup.check);
         if (setup.notify) document.notify = await setup.notify(network);
         // The defaults would allow one move a minute.
         groups[GROUP] = {
