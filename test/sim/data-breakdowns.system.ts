@@ -12,11 +12,14 @@ const CONFIRM_MS = 2500;
 const INTERVAL_MS = 1000;
 const FROZEN_MS = 20_000;
 
+/** Unlike an HTTP check, it keeps no connection whose end would show the crash. */
+const PORT = { kind: "tcp", host: "192.0.2.1", port: 5432 } as const;
+
 const withRareProbes = withGroups((group) => ({
   ...group,
   sites: group.sites.map((at) => ({
     ...at,
-    targets: at.targets.map((target) => ({ ...target, intervalMs: INTERVAL_MS })),
+    targets: at.targets.map((target) => ({ ...target, intervalMs: INTERVAL_MS, probe: PORT })),
   })),
 }));
 

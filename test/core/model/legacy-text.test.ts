@@ -104,6 +104,7 @@ test("no pattern is left untested", () => {
   const elsewhere: Record<string, string> = {
     isMisdirected: "cli/misdirected.test.js",
     namesEpochRecord: "cli/misdirected.test.js",
+    breakdownIn: "sim/data-breakdowns.system.js",
     // These writers need a real cluster, and a real nginx.
     asSeenByJoiner: "cli/join/witnesses.slow.js",
     countCaveat: "kinds/balancers/nginx-groups.slow.js",

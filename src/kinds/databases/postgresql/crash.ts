@@ -23,10 +23,17 @@ export function staysDown(shown: string): boolean {
   return /^Restart=no$/m.test(shown) && !/^(Job=[1-9]|UpheldBy=.|Id=user@)/m.test(shown);
 }
 
+interface Postmaster {
+  readonly pid: number;
+  readonly service: string | null;
+  /** systemd is asked once, so that a slow answer delays only one reading. */
+  staysDown?: Promise<boolean>;
+}
+
 export class CrashWatch {
   readonly #files: Installation;
-  /** The postmaster that last answered, and the service that it ran in. Null: none, or /proc does not show it. */
-  #last: { readonly pid: number; readonly service: string | null } | null = null;
+  /** The postmaster that last answered. Null: none, or /proc does not show it. */
+  #last: Postmaster | null = null;
 
   constructor(files: Installation) {
     this.#files = files;
@@ -49,9 +56,14 @@ export class CrashWatch {
     // Every shutdown, even an immediate one, first changes the status, and at last removes the file.
     const { pid, status } = await readPidFile(this.#files);
     if (pid !== last.pid || status !== "ready") return false;
+    last.staysDown ??= this.#staysDown(last);
+    return last.staysDown;
+  }
+
+  async #staysDown({ service }: Postmaster): Promise<boolean> {
     if (!(await exists("/run/systemd/system"))) return true;
     // The agent's file need not name the unit.
-    const units = [this.#files.config.unit, last.service].filter((unit) => unit !== null);
+    const units = [this.#files.config.unit, service].filter((unit) => unit !== null);
     if (units.length === 0) return true;
     const show = ["systemctl", "show", "--property=Id,Restart,Job,UpheldBy", "--", ...units];
     return (await run("systemctl", show, { timeoutMs: SYSTEMD_MS })).split("\n\n").every(staysDown);
