@@ -47,7 +47,7 @@ export const dataSchema = z.strictObject({
   ),
   confirmCrash: optional(
     flag,
-    "With `loss: none`, `false` lets a [crashed PostgreSQL](databases.md#a-crashed-or-frozen-primary) fail over to a synced standby without waiting for `confirm`. The guided setup writes that.",
+    "With `loss: none`, `false` lets a [crashed PostgreSQL](reference/databases.md#a-crashed-or-frozen-primary) fail over to a synced standby without waiting for `confirm`. The guided setup writes that.",
     { default: true },
   ),
   apply: optional(

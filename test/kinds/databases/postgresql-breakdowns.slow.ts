@@ -44,11 +44,12 @@ alone("only the death of the postmaster that has answered is a crash", async ({ 
     await a.must(RESUME);
   }
   await neverCrashesIn(a, async () => {
-    const writer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'";
+    const writer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'";
     const pid = await a.sql(writer);
     process.kill(Number(pid), "SIGKILL");
     await until("it has recovered", async () => ![pid, ""].includes(await a.sql(writer)));
   });
+  await a.must(RESUME);
   await reads(a, ({ role }) => role === "primary");
   process.kill(a.pid, "SIGKILL");
   await reads(a, ({ role, hasCrashed }) => role === "stopped" && hasCrashed);

@@ -74,7 +74,7 @@ export interface DataFacts {
   readonly isStartRefused?: true;
   /** The server that last answered has died without a shutdown, and nothing but the agent will start it again. */
   readonly hasCrashed?: true;
-  /** Role `unknown`: since the last reading the server has answered nothing, not even a new connection with an error. */
+  /** Role `unknown`: since the last reading it has answered nothing, not even a new connection with an error. */
   readonly isSilent?: true;
   /** The database answers, and its driver has work for an `upkeep` job. */
   readonly needsUpkeep?: true;

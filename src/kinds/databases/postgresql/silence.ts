@@ -2,8 +2,8 @@
  * Tells a frozen server from a busy one. The kernel accepts connections for either, but only a running server answers a
  * request for TLS. It does so before the login, so neither a lock nor a full pool is in the way, and it logs nothing.
  */
-import { createConnection, type Socket } from "node:net";
 import type { DataFacts } from "../../../core/model/database/data.js";
+import { dial } from "../../../io/net/dial.js";
 import type { Installation } from "./installation.js";
 import { readPidFile } from "./processes.js";
 
@@ -13,8 +13,8 @@ const ASK_EVERY_MS = 1000;
 
 export class SilenceWatch {
   readonly #files: Installation;
+  #hangUp: () => void = () => undefined;
   /** One connection at a time: more would fill the queue of a server that is only slow. */
-  #socket: Socket | null = null;
   #isAsking = false;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   /** The last new connection is waiting for its answer, or has found the server's queue full. */
@@ -43,7 +43,7 @@ export class SilenceWatch {
   }
 
   close(): void {
-    this.#socket?.destroy();
+    this.#hangUp();
     this.#isUnanswered = false;
   }
 
@@ -61,16 +61,19 @@ export class SilenceWatch {
   async #connect(): Promise<boolean> {
     const { host, port } = await readPidFile(this.#files);
     const path = `${host.replace(/^@/, "\0")}/.s.PGSQL.${port}`;
-    const socket = createConnection(/^[/@]/.test(host) ? { path } : { host, port }).unref();
-    this.#socket = socket;
+    const to = /^[/@]/.test(host) ? { path } : { host, port };
     return new Promise((resolve) => {
-      socket.on("connect", () => {
+      const cancel = dial({ to, timeoutMs: ASK_EVERY_MS }, (end) => {
+        if (end instanceof Error) return resolve((end as NodeJS.ErrnoException).code === "EAGAIN");
         this.#isUnanswered = true;
-        socket.write(SSL_REQUEST);
+        this.#hangUp = () => end.destroy();
+        end.on("data", this.#hangUp).on("close", () => resolve(false));
+        end.unref().write(SSL_REQUEST);
       });
-      socket.on("data", () => socket.destroy());
-      socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code === "EAGAIN"));
-      socket.on("close", () => resolve(false));
+      this.#hangUp = () => {
+        cancel();
+        resolve(false);
+      };
     });
   }
 }
