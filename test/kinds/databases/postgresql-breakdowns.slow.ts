@@ -1,7 +1,7 @@
 /** What the PostgreSQL driver takes for a crash or a freeze, on real servers. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { createConnection } from "node:net";
+import { createConnection, type Socket } from "node:net";
 import { dirname } from "node:path";
 import type { DataFacts } from "../../../src/core/model/database/data.js";
 import { always, until } from "../../support/until.js";
@@ -70,15 +70,18 @@ alone(
     };
     await staysSilent();
     const path = `${dirname(a.data)}/.s.PGSQL.${a.port}`;
+    const queued: Socket[] = [];
+    t.after(() => queued.map((socket) => socket.destroy()));
     for (let isFull = false; !isFull; ) {
       const socket = createConnection({ path });
-      t.after(() => socket.destroy());
+      queued.push(socket);
       isFull = await new Promise((resolve) => {
         socket.on("connect", () => resolve(false)).on("error", () => resolve(true));
       });
     }
     await a.reopen();
     await staysSilent();
+    for (const socket of queued) socket.destroy();
     await signalAll(a, "SIGCONT");
     await reads(a, ({ role, isSilent }) => role === "primary" && isSilent === undefined);
   },
