@@ -60,8 +60,15 @@ function loseStandby(scene: DataScene): void {
 
 scenario("a reported crash waits neither for `confirm` nor for the next probe", (seed) => {
   const scene = sceneOf(seed);
+  let isReported = false;
+  scene.world.watch({
+    onInput: (_, input) => {
+      isReported ||= input.kind === "agent_report" && input.report.groups[0]?.data?.hasCrashed === true;
+    },
+  });
   scene.at("a").crash();
-  failsOver(scene, 450, /its database has crashed/);
+  scene.until("the crash is reported", () => isReported, 300);
+  failsOver(scene, 150, /its database has crashed/);
 });
 
 scenario("a crash keeps `confirm` without the key, and so do a restart and a clean stop", (seed) => {
