@@ -14,6 +14,7 @@ import { dropSocket } from "../../../io/http/socket.js";
 import { HAPROXY_BYTES_MAX, HAPROXY_LINES_MAX } from "../../../io/limits/providers.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
+import { Deadline } from "../../../io/net/deadline.js";
 import { dial } from "../../../io/net/dial.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 
@@ -97,11 +98,28 @@ export async function askHaproxy(
     ...(order.maint ?? []).map((name) => `shutdown sessions server ${backend}/${name}`),
     ...set(order.ready, "ready"),
   ];
-  const queries = [`get var ${variable}`, `show servers state ${backend}`, `show stat ${backend} 4 -1`];
+  const queries = (proxy: string): string[] => [
+    `get var ${variable}`,
+    `show servers state ${backend}`,
+    `show stat ${proxy} 4 -1`,
+  ];
   const proof = order.checksAdminLevel === true ? ["experimental-mode on"] : [];
-  const line = [...proof, ...changes, ...queries].join("; ");
-  const answer = await exchange(socket, `${line}\n`, changes.length > 0, budget);
-  return readAnswer(socket, backend, answer, changes.length > 0);
+  const isChange = changes.length > 0;
+  const deadline = Deadline.in(budget.timeoutMs);
+  const ask = async (commands: readonly string[], timeoutMs: number): Promise<Answer> => {
+    const text = await exchange(socket, `${commands.join("; ")}\n`, isChange, { ...budget, timeoutMs });
+    return readAnswer(socket, backend, text, isChange);
+  };
+  const { view, backendId } = await ask([...proof, ...changes, ...queries(backend)], budget.timeoutMs);
+  if (view.servers.size > 0 || backendId === null) return view;
+  // `show stat` has chosen a frontend of the same name, so ask for the backend by its number.
+  return (await ask(queries(backendId), Math.max(1, deadline.leftMs))).view;
+}
+
+interface Answer {
+  readonly view: HaproxyView;
+  /** The backend's number; null if it has no server. */
+  readonly backendId: string | null;
 }
 
 /** A cell of a line by the name of its column; empty where the table has no such column. */
@@ -152,7 +170,7 @@ function readVariable(line: string): string {
   return at < 0 || !line.endsWith(">") ? "" : line.slice(at + sign.length, -1).slice(0, WORD_MAX);
 }
 
-function readAnswer(socket: string, backend: string, answer: string, isChange: boolean): HaproxyView {
+function readAnswer(socket: string, backend: string, answer: string, isChange: boolean): Answer {
   const servers = new Map<string, HaproxyServer>();
   const states = new Map<string, Cells>();
   const errors: string[] = [];
@@ -183,7 +201,10 @@ function readAnswer(socket: string, backend: string, answer: string, isChange: b
   const [first] = errors;
   // An empty line ends the last table. Without it, servers may be missing.
   const isWhole = answer.includes("# pxname,") && answer.endsWith("\n\n");
-  if (first === undefined && isWhole) return { mark, servers };
+  if (first === undefined && isWhole) {
+    const id = [...states.values()][0]?.("be_id") ?? "";
+    return { view: { mark, servers }, backendId: /^\d+$/.test(id) ? id : null };
+  }
   if (first === undefined) {
     const message = `HAProxy at ${socket} closed the connection without a complete answer`;
     throw new ProviderError("haproxy_no_answer", message, { maybeDone: isChange, retriable: true });

@@ -99,6 +99,16 @@ describe("HAProxy", { concurrency: true, skip: skipHaproxy() }, () => {
     assert.match(await one.command("get var proc.pointsman_shop"), /epoch=7 site=b group=shop/);
   });
 
+  test("a backend may have its frontend's name", async (context) => {
+    const haproxy = await balancer(context, { backend: "front" });
+    const route = ROUTE([haproxy.socket]).replace("backend: shop", "backend: front");
+    for (const name of ["route", "verify"] as const) {
+      const outcome = await step(context, route, name);
+      assert.equal(outcome.kind, "done", outcome.message);
+    }
+    assert.equal(await visit(haproxy), "b");
+  });
+
   test("an order from the past changes nothing", async (context) => {
     const haproxy = await balancer(context);
     const route = ROUTE([haproxy.socket]);
