@@ -72,11 +72,11 @@ function bird(host: number, protocols: string): void {
 
 /** ExaBGP runs with the setting that the manual recommends. */
 function documentedApiVersion(): string {
-  const page = readFileSync(new URL("../../../../docs/guides/agents.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/reference/agent.md", import.meta.url), "utf8");
   const version = /`exabgp\.api\.version=(\d+)`/.exec(page)?.[1];
   assert.ok(
     version !== undefined,
-    "docs/guides/agents.md says which version of ExaBGP's API the helper speaks",
+    "docs/reference/agent.md says which version of ExaBGP's API the helper speaks",
   );
   return version;
 }
