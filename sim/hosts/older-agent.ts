@@ -18,7 +18,10 @@ export function olderReport({
 export function olderReply(reply: AgentReply): AgentReply {
   return {
     ...reply,
-    groups: reply.groups.map(({ floor: _, panel: __, requestsMs: ___, ...group }) => group),
+    groups: reply.groups.map(({ floor: _, panel: __, requestsMs: ___, ...group }) => ({
+      ...group,
+      orders: group.orders.map(({ isSole: _isSole, ...order }) => order),
+    })),
   };
 }
 

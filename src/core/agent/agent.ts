@@ -409,7 +409,7 @@ export class Agent {
   }
 
   /** The database is promoted before the hook runs, and drained after it. */
-  #runDatabase({ database, gate, orders, ordered: [order], memory }: HeldGroup): void {
+  #runDatabase({ database, services, gate, orders, ordered: [order], memory }: HeldGroup): void {
     if (database === undefined) return;
     const monoMs = this.#monoMs;
     const hasHookRun = orders.outcomes.some(
@@ -422,7 +422,12 @@ export class Agent {
       serving: gate.serving(monoMs),
       order: order?.key.step === "promote" || hasHookRun ? order : undefined,
     });
-    gate.openGranted(monoMs);
+    // Clients need not wait for the commit of the promotion's outcome: the log names the source already.
+    const isPromoted =
+      order?.isSole === true &&
+      services === undefined &&
+      database.outcomesOf(order.key, orders.outcomes)[0]?.outcome.kind === "done";
+    gate.openGranted(monoMs, isPromoted ? order.key.epoch : null);
   }
 
   #runServices({ services, database, gate, orders, reply, memory }: HeldGroup): void {

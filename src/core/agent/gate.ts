@@ -282,12 +282,15 @@ export class Gate {
     return served;
   }
 
-  /** An open gate stays open, even under a new epoch; a new holder waits until it is promoted. */
-  openGranted(monoMs: number): void {
+  /**
+   * An open gate stays open, even under a new epoch; a new holder waits until it is promoted. `promoted`: the epoch of
+   * a promotion that is complete, although the leader has yet to say so.
+   */
+  openGranted(monoMs: number, promoted: Epoch | null = null): void {
     const granted = this.#granted;
     const { group } = this;
-    if (granted?.stage !== "granted" || (!this.#serve && this.#open === null)) return;
-    if (monoMs >= endOf(granted)) return;
+    if (granted?.stage !== "granted" || monoMs >= endOf(granted)) return;
+    if (!this.#serve && this.#open === null && granted.epoch !== promoted) return;
     if (this.#open === null && this.#isBlocked()) return;
     const { slot, epoch } = granted;
     granted.stage = "opening";

@@ -175,4 +175,6 @@ export interface Order {
   readonly reason: string;
   /** Time limit of the hook, from its start; 0: it is not run. Unit: ms. */
   readonly deadlineMs: number;
+  /** True: the promotion of a database waits for this agent alone, which may let traffic in as soon as it is done. */
+  readonly isSole?: boolean;
 }

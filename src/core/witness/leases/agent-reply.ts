@@ -181,7 +181,13 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
   const deadlineMs = agentHookMs(config, record.step) ?? 0;
   const { kind, from, to, reason } = plan;
   const key = { group: plan.group, epoch: plan.epoch, step: record.step, attempt: record.attempt };
-  return [{ key, plan: kind, from, to, reason, deadlineMs }];
+  // Without a database, a rollback would not know that clients have been served, and would not drain the site.
+  const isSole =
+    record.step === "promote" &&
+    config.data !== undefined &&
+    config.promote === null &&
+    agentsAt(config, to).length === 1;
+  return [{ key, plan: kind, from, to, reason, deadlineMs, ...(isSole && { isSole }) }];
 }
 
 /** The groups in an agent's reply: each that it reports, lists it, or awaits its membership version or departure. */

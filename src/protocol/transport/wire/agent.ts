@@ -175,6 +175,7 @@ const order = message<Order>({
   to: site,
   reason: text,
   deadlineMs: millis,
+  isSole: optional(flag),
 });
 
 const members = message<{ readonly members: readonly FailsafeMember[] }>({
