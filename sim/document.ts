@@ -48,7 +48,7 @@ export interface ClusterShape {
   readonly failsafe?: "always" | "off";
   /** The groups have a `powerOff` hook. */
   readonly powerOff?: boolean;
-  /** The agents drain requests; with `only`, the groups have no `drain` hooks. */
+  /** The agents drain requests; with `only`, the groups have no `drain` hooks, and a database no `promote` hook. */
   readonly requests?: "only" | "with_hooks";
   /** The groups' `stop`; the agents then have services. */
   readonly stopMs?: number;
@@ -265,7 +265,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
     ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),
     ...(shape.powerOff === true ? { powerOff: hook } : {}),
     drain: hasDrainHooks ? hook : null,
-    promote: hook,
+    promote: hasDrainHooks || loss === undefined ? hook : null,
     route: [
       {
         kind: "rfc2136",

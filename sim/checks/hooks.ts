@@ -3,7 +3,7 @@
  * completes without its drain and promotion.
  */
 import { findGroup } from "../../src/core/model/config.js";
-import type { Plan, StepName } from "../../src/core/model/state.js";
+import type { Plan } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 
@@ -28,7 +28,7 @@ export function watchHooks(world: World): void {
           );
         if (plan.status !== "done") continue;
         checked.set(id, plan.epoch);
-        for (const step of wantedOf(plan).filter((one) => one !== "drain" || group.drain !== null))
+        for (const step of wantedOf(plan).filter((one) => group[one] !== null))
           if (!has(step))
             throw new Violation(
               "S6 DoneIsDone",
@@ -40,7 +40,7 @@ export function watchHooks(world: World): void {
 }
 
 /** The steps of this plan for which a simulated group may have a command. */
-function wantedOf({ kind, from, leavesDownSite, steps }: Plan): readonly StepName[] {
+function wantedOf({ kind, from, leavesDownSite, steps }: Plan): readonly ("drain" | "promote")[] {
   if (kind === "rollback") return [];
   const isPlanned = kind === "switchover" || kind === "failback";
   // An operator may leave out the drain of a site that is down.

@@ -99,6 +99,8 @@ export class Host {
   disturbedAtMs = 0;
   /** The next process runs a release without the failsafe. */
   isOlderInstalled = false;
+  /** The shortest and longest duration of the agent's own hooks. */
+  hookMs: readonly [number, number] = [1, 40];
   /** The current process does. */
   isOlder = false;
   /** The last process handed over to the current one, and the host was not reset in between. */
@@ -618,7 +620,8 @@ export class Host {
       case "hook": {
         this.#around.changed(this, effect);
         const outcome = { kind: "done", code: "ok", message: "done", retriable: false, detail: "" } as const;
-        return agenda.in(this.#dice.between(1, effect.kind === "hook" ? 40 : effect.limitMs), () =>
+        const [minMs, maxMs] = effect.kind === "hook" ? this.hookMs : [1, effect.limitMs];
+        return agenda.in(this.#dice.between(minMs, maxMs), () =>
           this.#when(() => this.#input(incarnation, { kind: "hooked", run: effect.run, outcome })),
         );
       }

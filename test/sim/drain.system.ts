@@ -17,6 +17,10 @@ function begin(seed: number, shape: Partial<ClusterShape> = {}, edit?: Edit): Sc
   return scene.begin();
 }
 
+function withPromoteHook(promote: typeof PATIENT_HOOK | null): Edit {
+  return withGroups((group) => ({ ...group, promote }));
+}
+
 function holdsBack(scene: Scene, agent = "a-1"): boolean {
   const host = scene.host(agent);
   const { nowMs } = scene.world.agenda;
@@ -157,3 +161,25 @@ scenario(
     assert.equal(fence?.begunAtMs, drain?.finishedAtMs);
   },
 );
+
+scenario("a promoted database lets clients in without another word from the leader", (seed) => {
+  const scene = new DataScene(seed, "none", {}, withPromoteHook(null)).settlesAt("a");
+  scene.switchover("b");
+  scene.until("b acknowledges writes", () => scene.at("b").mayAcknowledge);
+  scene.deaf("b-1");
+  scene.untilOpen("b", 500);
+});
+
+for (const owner of ["agent", "leader"])
+  scenario(`clients of a promoted database wait for the ${owner}'s promote hook`, (seed) => {
+    const hook = withPromoteHook(owner === "leader" ? PATIENT_HOOK : null);
+    const scene = new DataScene(seed, "none", {}, hook).settlesAt("a");
+    if (owner === "agent") scene.host("b-1").hookMs = [3000, 3000];
+    scene.world.outside.hookMs.set("promote", 6000);
+    scene.switchover("b");
+    scene.until("b acknowledges writes", () => scene.at("b").mayAcknowledge);
+    scene.world.run(2000);
+    if (scene.host("b-1").passes("shop"))
+      throw new Violation("S6 PromotionComesFirst", "clients get in while the hook runs");
+    scene.movesTo("b");
+  });

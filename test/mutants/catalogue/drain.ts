@@ -4,6 +4,7 @@ import { agent, type Edit, type Mutant, plan, witness } from "../mutant.js";
 const FINISH = "S6 RequestsFinish";
 const ENDS = "S6 HoldingBackEnds";
 const RESET = "S6 NobodyHangs";
+const PROMOTED = "S6 PromotionComesFirst";
 
 const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, edit: Edit])[] = [
   [
@@ -58,13 +59,25 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "the connections that are left are not reset",
     RESET,
     "until the fence (only)",
-    agent("gate", "...(isFinal && { isFinal })", ""),
+    agent("gate", "isFinal && { isFinal }", "{}"),
   ],
   [
     "a lapse of the lease resets the connections",
     RESET,
     "only lapses",
     agent("gate", "close(reason, isFinal = false)", "close(reason, isFinal = true)"),
+  ],
+  [
+    "a promoted database lets clients in while the agent's hook runs",
+    PROMOTED,
+    "the agent's promote hook",
+    agent("agent", 'database.outcomesOf(order.key, orders.outcomes)[0]?.outcome.kind === "done"', "true"),
+  ],
+  [
+    "a promoted database lets clients in while the leader's hook runs",
+    PROMOTED,
+    "the leader's promote hook",
+    witness("leases/agent-reply", "config.promote === null &&", ""),
   ],
 ];
 

@@ -1,6 +1,7 @@
 /**
  * The clients: `node clients.js OPTIONS`, with `LoadOptions` as JSON. They send their parent each `Request` that has
- * ended. New ones keep arriving while others wait. At the parent's message they finish, and the process exits.
+ * ended. New ones keep arriving while others wait. The parent's message `finish` ends the process after the last
+ * request; `catch up` is echoed when the requests that are now under way on new connections have ended.
  */
 import { Resolver } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -83,11 +84,12 @@ for (const sort of ["quick", "slow"] as const)
   setInterval(() => isOn && track(sendAndClose(sort)), EVERY_MS[sort]);
 // Nobody waits for a probe, which may hang at a gate that has shut.
 for (const to of probes) setInterval(() => isOn && sendAndClose("probe", to), EVERY_MS.probe);
-if (keepsAlive) for (let count = 0; count < KEPT_CONNECTIONS; count++) track(keepAlive());
+const kept = Array.from({ length: keepsAlive ? KEPT_CONNECTIONS : 0 }, keepAlive);
 
 process.on("disconnect", () => process.exit(1));
-process.on("message", async () => {
+process.on("message", async (message) => {
+  if (message !== "finish") return void Promise.all(running).then(() => process.send?.(message));
   isOn = false;
-  await Promise.all(running);
+  await Promise.all([...running, ...kept]);
   process.exit(0);
 });

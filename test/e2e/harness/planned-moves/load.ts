@@ -20,7 +20,10 @@ export class Load {
     this.#child = network.spawnClient(process.execPath, [CLIENTS, JSON.stringify(options)], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
-    this.#child.on("message", (request) => this.requests.push(request as Request));
+    this.#child.on("message", (message) => {
+      if (message === "catch up") this.#child.emit("caught up");
+      else this.requests.push(message as Request);
+    });
   }
 
   /** Without the probes. */
@@ -36,6 +39,12 @@ export class Load {
         ({ sort, sentMs, work }) => sort === wanted && sentMs > fromMs && work?.site === site,
       ),
     );
+  }
+
+  /** Waits for the requests that are under way. Moves without a pause could meet every attempt of a client to connect. */
+  async caughtUp(): Promise<void> {
+    this.#child.send("catch up");
+    await once(this.#child, "caught up");
   }
 
   /** Waits until new requests get no answer. */

@@ -139,7 +139,7 @@ export class MovesScene {
 async function moveRepeatedly(scene: MovesScene, load: Load): Promise<void> {
   for (let count = 0; count < MOVES; count++) {
     await scene.ended(await scene.beginMove(), "switchover");
-    await load.served(scene.primary);
+    await Promise.all([load.served(scene.primary), load.caughtUp()]);
   }
 }
 
