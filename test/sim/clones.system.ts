@@ -113,7 +113,8 @@ scenario("a primary that was moved to a new machine serves once a person accepts
   host.powerOff();
   host.machineIds = ["ip new", "mac new"];
   host.start();
-  getsNothing(scene, host);
+  // By then the lead has left the failed site, and the new leader has listened for a lease.
+  getsNothing(scene, host, 12 * LEASE_MS);
   assert.match(refusalOf(scene, accept("a", "10.9.9.9")), /no machine at 10\.9\.9\.9 .* only the one at a-1/);
   assert.match(refusalOf(scene, accept("b", host.machine)), /no new machine at site b/);
   assert.match(refusalOf(scene, accept("z", host.machine)), /has no site z; there are: a, b/);
