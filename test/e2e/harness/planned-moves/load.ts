@@ -41,7 +41,7 @@ export class Load {
     );
   }
 
-  /** Waits for the requests that are under way. Moves without a pause could meet every attempt of a client to connect. */
+  /** Waits for the requests that are under way. Moves without a pause could block every attempt to connect. */
   async caughtUp(): Promise<void> {
     this.#child.send("catch up");
     await once(this.#child, "caught up");
