@@ -58,6 +58,14 @@ alone("only the death of the postmaster that has answered is a crash", async ({ 
   assert.equal((await a.database.read()).hasCrashed, undefined);
 });
 
+alone("a crash is seen after the pid file was removed, as Debian's unit does", async ({ a }) => {
+  await a.lead();
+  await reads(a, ({ role }) => role === "primary");
+  process.kill(a.pid, "SIGKILL");
+  rmSync(`${a.data}/postmaster.pid`);
+  await reads(a, ({ role, hasCrashed }) => role === "stopped" && hasCrashed);
+});
+
 alone(
   "a frozen server is silent, also with a full queue and for a new agent, until it thaws",
   async ({ a }, t) => {

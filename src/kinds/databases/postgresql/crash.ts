@@ -3,10 +3,11 @@
  * witnesses wait for `confirm`.
  */
 import { readFile } from "node:fs/promises";
+import { relative } from "node:path";
 import { exists } from "../../../io/files.js";
 import { run } from "../programs.js";
 import type { Installation } from "./installation.js";
-import { readPidFile } from "./processes.js";
+import { type PidFile, readPidFile } from "./processes.js";
 
 /** The reading waits for systemd, and must still end in time. Unit: ms. */
 const SYSTEMD_MS = 500;
@@ -26,6 +27,8 @@ export function staysDown(shown: string): boolean {
 interface Postmaster {
   readonly pid: number;
   readonly service: string | null;
+  /** The lock file of its socket. Null: it has none. */
+  readonly socketLock: string | null;
   /** systemd is asked once, so that a slow answer delays only one reading. */
   staysDown?: Promise<boolean>;
 }
@@ -39,10 +42,16 @@ export class CrashWatch {
     this.#files = files;
   }
 
-  async onAnswered(pid: number): Promise<void> {
+  async onAnswered({ pid, host, port }: PidFile): Promise<void> {
     if (pid === this.#last?.pid) return;
     const cgroups = await readFile(`/proc/${pid}/cgroup`, "utf8").catch(() => null);
-    this.#last = cgroups === null ? null : { pid, service: serviceIn(cgroups) };
+    const socketLock = host.startsWith("/") ? `${host}/.s.PGSQL.${port}.lock` : null;
+    this.#last = cgroups === null ? null : { pid, service: serviceIn(cgroups), socketLock };
+  }
+
+  /** A shutdown that ends in a kill is still a shutdown. */
+  onStopping(): void {
+    this.#last = null;
   }
 
   /** The postmaster's busy backends may outlive it. Never rejects. */
@@ -53,11 +62,19 @@ export class CrashWatch {
   async #hasCrashed(): Promise<boolean> {
     const last = this.#last;
     if (last === null || !(await hasEnded(last.pid))) return false;
-    // Every shutdown, even an immediate one, first changes the status, and at last removes the file.
-    const { pid, status } = await readPidFile(this.#files);
-    if (pid !== last.pid || status !== "ready") return false;
+    if (!(await this.#hasLeftFiles(last))) return false;
     last.staysDown ??= this.#staysDown(last);
     return last.staysDown;
+  }
+
+  /** Every shutdown, even an immediate one, first changes the status, and at last removes the lock files. */
+  async #hasLeftFiles(last: Postmaster): Promise<boolean> {
+    const files = this.#files;
+    const { pid, status } = await readPidFile(files);
+    if (pid !== 0) return pid === last.pid && status === "ready";
+    // Debian's unit removes a dead postmaster's pid file at once, but not the lock file of its socket.
+    const lock = last.socketLock && (await files.text(relative(files.path(), last.socketLock)));
+    return lock?.startsWith(`${last.pid}\n`) === true;
   }
 
   async #staysDown({ service }: Postmaster): Promise<boolean> {

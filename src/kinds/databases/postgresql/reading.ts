@@ -121,6 +121,7 @@ export class Reader {
     }
     const pidFile = await readPidFile(server);
     if (pidFile.status === "stopping") {
+      this.#crashes.onStopping();
       // A smart shutdown waits for every connection.
       this.session.close();
       server.sql.close();
@@ -135,7 +136,7 @@ export class Reader {
     this.#stops.onAnswered();
     this.silence.onAnswered();
     // Patroni restarts the server itself.
-    if (!server.isUnderPatroni) await this.#crashes.onAnswered(pidFile.pid);
+    if (!server.isUnderPatroni) await this.#crashes.onAnswered(pidFile);
     // Jobs get their connection before they need it: by then the server may be full.
     if (!wasOpen && !isJobRunning) void server.role(new AbortController().signal);
     const written = "names" in row ? row.timeline : undefined;
