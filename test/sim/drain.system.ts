@@ -106,6 +106,20 @@ scenario("a move that is called off lets clients in as soon as the old site is p
   if (holdsBack(scene)) throw new Violation("S6 HoldingBackEnds", "clients are held back after the rollback");
 });
 
+scenario("without a drain hook, a move that is called off holds nobody back for the promotion", (seed) => {
+  const hook = withGroups((group) => ({ ...group, promote: PATIENT_HOOK }));
+  const scene = begin(seed, {}, hook);
+  scene.world.outside.hookMs.set("promote", 20_000);
+  scene.switchover("b");
+  scene.until("new connections are held back", () => holdsBack(scene));
+  scene.insist({ kind: "abort", group: "shop", by: "ann", reason: "" });
+  untilStep(scene, "promote");
+  scene.world.run(1000);
+  if (holdsBack(scene))
+    throw new Violation("S6 HoldingBackEnds", "clients are kept from a service that nothing has stopped");
+  scene.movesTo("a");
+});
+
 scenario("a rollback drains a new site that has begun to serve", (seed) => {
   const scene = begin(seed);
   scene.switchover("b");

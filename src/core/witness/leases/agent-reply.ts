@@ -125,8 +125,8 @@ export function peersOf({ config }: State, agent: string, id: string): readonly 
 }
 
 /**
- * New connections are held back from the drain until the fence. If the move is called off, they wait until the old site
- * has been promoted again, since the drain may have stopped its service.
+ * New connections are held back from the drain until the fence. If the move is called off, and a drain hook or a
+ * database's drain may have stopped the service, they wait until the old site has been promoted again.
  */
 function requestsField(
   state: GroupState,
@@ -136,7 +136,9 @@ function requestsField(
   const requestsMs = requestsMsOf(config);
   const isDraining =
     !isGranted(state, plan) && plan.steps.some(({ step, attempt }) => step === "drain" && attempt > 0);
+  const mayHaveStopped = config.drain !== null || agentHookMs(config, "drain") !== null;
   const isResuming =
+    mayHaveStopped &&
     plan.kind === "rollback" &&
     plan.from === null &&
     plan.steps.some(({ step, status }) => step === "promote" && status !== "done");
