@@ -48,7 +48,7 @@ const DISK_RETRY_MS = 1_000;
 /** A handover lets a rejoin run this long, and then cancels it, because a copy may take hours. Unit: ms. */
 const REJOIN_GRACE_MS = 5_000;
 
-type RunKind = "hook" | DataJob["kind"];
+type RunKind = "hook" | "requests" | DataJob["kind"];
 
 export class AgentRuntime {
   readonly #holder: Agent;
@@ -103,10 +103,11 @@ export class AgentRuntime {
 
   /**
    * Hands over as soon as no hook or job runs, and returns whether that is now. A promotion that was cut short would
-   * have to start again, and could meet its own remains.
+   * have to start again, and could meet its own remains. A wait for requests is left to the successor, because the
+   * fence that follows it needs a running agent.
    */
   handOver(): boolean {
-    const isNow = this.#runs.size === 0;
+    const isNow = [...this.#runs.values()].every(({ kind }) => kind === "requests");
     this.#isHandoverDue = !isNow;
     if (isNow) this.post({ kind: "hand_over" });
     for (const { kind, controller } of this.#runs.values())
@@ -145,7 +146,7 @@ export class AgentRuntime {
       case "hold_back":
         return world.host.holdBack(effect);
       case "await_requests":
-        return this.#track(effect.run, "hook", async (signal) => ({
+        return this.#track(effect.run, "requests", async (signal) => ({
           kind: "hooked",
           run: effect.run,
           outcome: await world.host.awaitRequests(effect, signal),

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { AgentRuntime, type AgentWorld } from "../../src/agent/runtime.js";
 import { Agent } from "../../src/core/agent/agent.js";
 import { epoch, logIndex, siteId } from "../../src/core/base/ids.js";
-import type { AgentReport } from "../../src/core/model/agents/agent.js";
+import type { AgentGroupReply, AgentReport } from "../../src/core/model/agents/agent.js";
 import { done as succeeded } from "../../src/io/outcome.js";
 import { until } from "../support/until.js";
 
@@ -29,7 +29,7 @@ function stage(
         close: () => done("close"),
         bypass: async () => null,
         holdBack: () => {},
-        awaitRequests: () => new Promise(() => {}),
+        awaitRequests: () => new Promise(() => log.push("await requests")),
         hook,
       },
       persist: async (memory) => {
@@ -43,7 +43,7 @@ function stage(
       halt: (code, reason) => log.push(`halt ${code}: ${reason}`),
     },
   );
-  const answer = (held: number, isHeld = true): void => {
+  const answer = (held: number, isHeld = true, more: Partial<AgentGroupReply> = {}): void => {
     const { agent, incarnation, seq, groups } = reports.at(-1) as AgentReport;
     const terms = { leaseMs: 60_000, renewEveryMs: 50, maxClockDrift: 0.01 };
     const word = {
@@ -54,7 +54,7 @@ function stage(
       orders: [],
     };
     const renewed = groups[0]?.renew?.ask ?? null;
-    const one = { group: "shop", held: isHeld ? epoch(held) : null, renewed, ...word };
+    const one = { group: "shop", held: isHeld ? epoch(held) : null, renewed, ...word, ...more };
     runtime.post({
       kind: "reply",
       reply: { agent, incarnation, seq, index: logIndex(held), terms, groups: [one] },
@@ -104,5 +104,26 @@ test("a handover waits for a hook that is running", async (t) => {
   assert.equal(runtime.handOver(), false);
   assert.doesNotMatch(log.join(), /halt/);
   hooks[0]?.();
+  await until("the handover", () => log.some((word) => word.startsWith("halt 0: handed over")));
+});
+
+test("a handover leaves the wait for requests to the successor", async (t) => {
+  const { log, reports, runtime, answer, stop } = stage(() => Promise.resolve());
+  t.after(stop);
+  await until("the first report", () => reports.length > 0);
+  const key = { group: "shop", epoch: epoch(4), step: "drain", attempt: 1 } as const;
+  const order = {
+    key,
+    plan: "switchover",
+    from: siteId("a"),
+    to: siteId("b"),
+    reason: "",
+    deadlineMs: 0,
+  } as const;
+  await until("the wait begins", () => {
+    answer(3, true, { requestsMs: 60_000, orders: [order] });
+    return log.includes("await requests");
+  });
+  assert.equal(runtime.handOver(), true);
   await until("the handover", () => log.some((word) => word.startsWith("halt 0: handed over")));
 });
