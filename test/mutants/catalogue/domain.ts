@@ -467,13 +467,7 @@ export const PLANS: readonly Mutant[] = [
     what: "the command that drains the old site is left out",
     from: "a second reader's",
     breaks: "S6 DoneIsDone",
-    edits: [
-      plan(
-        "steps",
-        '(drainMs(group) > 0 || hasOrder(group, "drain"))',
-        'hasOrder(group, "drain")',
-      ),
-    ],
+    edits: [plan("steps", '(drainMs(group) > 0 || hasOrder(group, "drain"))', 'hasOrder(group, "drain")')],
   },
   {
     id: "P40",

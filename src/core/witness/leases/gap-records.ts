@@ -6,6 +6,7 @@
  * neither wall clocks nor a delayed report distort a time.
  */
 import type { WitnessId } from "../../base/ids.js";
+import type { Lapse } from "../../health/health.js";
 import type { AgentGroupReport, AgentReport } from "../../model/agents/agent.js";
 import type { Gap, GapCommand } from "../../model/agents/gap.js";
 import { agentsAt, needsOneAgent, siteInGroup } from "../../model/agents/lease.js";
@@ -35,6 +36,14 @@ export interface Serving {
   readonly isSpare: boolean;
   /** When its gate was last known to be open and its database writable; minus infinity if never. */
   readonly atMonoMs: number;
+  /** The last time between two reports of service in which another report showed none. */
+  readonly lapse: Lapse | undefined;
+}
+
+interface Served {
+  atMonoMs: number;
+  isInterrupted: boolean;
+  lapse?: Lapse;
 }
 
 /** One run of an agent. */
@@ -51,7 +60,7 @@ export class GapRecords {
   /** By agent: its current process, after the last one before it that has served. */
   readonly #runs = new Map<string, readonly AgentRun[]>();
   /** By agent and group. */
-  readonly #servedAtMonoMs = new Map<string, Map<string, number>>();
+  readonly #served = new Map<string, Map<string, Served>>();
   readonly #shortOfCpuAtMonoMs = new Map<WitnessId, number>();
   #proposedAtMonoMs = Number.NEGATIVE_INFINITY;
 
@@ -79,25 +88,32 @@ export class GapRecords {
   }
 
   #noteServing({ agent, groups }: AgentReport, sentAtMonoMs: number): void {
-    const served = this.#servedAtMonoMs.get(agent) ?? new Map<string, number>();
-    this.#servedAtMonoMs.set(agent, served);
+    const byGroup = this.#served.get(agent) ?? new Map<string, Served>();
+    this.#served.set(agent, byGroup);
     for (const claim of groups) {
       const { group, data } = claim;
-      if (isServing(claim)) served.set(group, sentAtMonoMs);
-      else if (data?.unwritable !== undefined && data.facts.role === "primary") {
+      const served = byGroup.get(group) ?? { atMonoMs: -Infinity, isInterrupted: false };
+      byGroup.set(group, served);
+      if (isServing(claim)) {
+        if (served.isInterrupted) served.lapse = { fromMs: served.atMonoMs, untilMs: sentAtMonoMs };
+        served.atMonoMs = sentAtMonoMs;
+      } else if (data?.unwritable !== undefined && data.facts.role === "primary") {
         const writableAtMonoMs = sentAtMonoMs - data.unwritable.forMs - WRITES_NOTICED_MS;
-        served.set(group, Math.min(served.get(group) ?? -Infinity, writableAtMonoMs));
+        served.atMonoMs = Math.min(served.atMonoMs, writableAtMonoMs);
       }
+      served.isInterrupted = !isServing(claim);
     }
   }
 
   servingOf(agent: string, group: string): Serving {
     const run = this.#runs.get(agent)?.at(-1);
     const claim = run && claimsOf(run.report).get(group);
+    const { atMonoMs = -Infinity, lapse } = this.#served.get(agent)?.get(group) ?? {};
     return {
       isServing: claim !== undefined && isServing(claim),
       isSpare: claim?.data?.facts.member === "spare",
-      atMonoMs: this.#servedAtMonoMs.get(agent)?.get(group) ?? -Infinity,
+      atMonoMs,
+      lapse,
     };
   }
 

@@ -1,18 +1,25 @@
 /** Whether a group's names may lead to another site, and another gate, than the one that the log has for them. */
-import type { Epoch } from "../../base/ids.js";
+import type { Epoch, SiteId } from "../../base/ids.js";
 import { lookup } from "../../model/group.js";
 import type { GroupState } from "../../model/state.js";
 import { isMisdirected } from "../../model/status/legacy-text.js";
+import type { PrimaryDiscovery } from "../views/discovery.js";
 import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
 
 export class Misdirection {
   readonly #context: WitnessContext;
   readonly #preflights: Pick<PreflightSchedule, "lastResultOf">;
+  readonly #discovery: Pick<PrimaryDiscovery, "namedSites">;
   /** By group: the epoch of a ticket that is or was unconfirmed, until its names have been checked or written. */
   readonly #unchecked = new Map<string, Epoch>();
 
-  constructor(context: WitnessContext, preflights: Pick<PreflightSchedule, "lastResultOf">) {
+  constructor(
+    context: WitnessContext,
+    preflights: Pick<PreflightSchedule, "lastResultOf">,
+    discovery: Pick<PrimaryDiscovery, "namedSites">,
+  ) {
+    this.#discovery = discovery;
     this.#context = context;
     this.#preflights = preflights;
   }
@@ -27,10 +34,14 @@ export class Misdirection {
     else this.#unchecked.delete(id);
   }
 
-  /** A clause that says why clients may go elsewhere; undefined: nothing suggests that. */
-  why(state: GroupState): string | undefined {
+  /** A clause that says why clients may not go to `site`; undefined: nothing suggests that. */
+  why(state: GroupState, site: SiteId): string | undefined {
     const { id, observed, routed, plan } = state;
-    if (observed !== undefined) return undefined;
+    if (observed !== undefined) {
+      const [other, ...more] = this.#discovery.namedSites(id);
+      const isElsewhere = other !== undefined && ![other, ...more].includes(site);
+      return isElsewhere ? `a name of ${id} points to site ${other}, not to ${site}` : undefined;
+    }
     const route = plan?.steps.find(({ step }) => step === "route");
     if (routed === null && route !== undefined && route.status !== "done")
       return `the traffic of ${id} has not been moved to its primary yet`;

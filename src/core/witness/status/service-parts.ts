@@ -67,12 +67,12 @@ export class ServiceParts {
   /** By agent: its latest report, direct or relayed. */
   readonly #heard = new Map<string, Heard>();
 
-  constructor(context: WitnessContext, { detector, data, failureAges, preflights }: Observer) {
+  constructor(context: WitnessContext, { detector, data, failureAges, preflights, discovery }: Observer) {
     this.#context = context;
     this.#detector = detector;
     this.#data = data;
     this.#failureAges = failureAges;
-    this.#misdirection = new Misdirection(context, preflights);
+    this.#misdirection = new Misdirection(context, preflights, discovery);
   }
 
   onReport(report: AgentReport): void {
@@ -139,7 +139,7 @@ export class ServiceParts {
     const claims = agents.flatMap((agent) => this.#claimOf(agent, group.id) ?? []);
     const open = claims.filter(({ serving, ungated }) => serving !== null || ungated === true);
     if (open.length >= (needsOneAgent(group, site) ? 1 : agents.length))
-      return this.#ifReached(state, `the gate at ${site} is open`);
+      return this.#ifReached(state, site, `the gate at ${site} is open`);
     if (open.length > 0) return unknown(`only some of the hosts at ${site} are known to let clients in`);
     const successor = this.#successor(place);
     if (successor !== undefined) return unknown(`site ${successor} has taken over from ${site}`);
@@ -150,8 +150,8 @@ export class ServiceParts {
   }
 
   /** What works at the site helps only the clients that are sent there. */
-  #ifReached(state: GroupState, text: string): Evidence {
-    const why = this.#misdirection.why(state);
+  #ifReached(state: GroupState, site: SiteId, text: string): Evidence {
+    const why = this.#misdirection.why(state, site);
     return why === undefined ? works(text) : { ...unknown(why), mayBeBypassed: true };
   }
 
@@ -226,7 +226,7 @@ export class ServiceParts {
       const own = this.#detector.ownProbes(this.#context.state, group).find((one) => one.site === site);
       const hasAllChecks = primaryChecks(group, site).length === 0 || isServiceExpected(state, site);
       return own?.opinion === "up" && runningPlan(state) === null && hasAllChecks
-        ? this.#ifReached(state, `the checks of ${site} pass at ${this.#context.self}`)
+        ? this.#ifReached(state, site, `the checks of ${site} pass at ${this.#context.self}`)
         : unknown(`${this.#context.self} hears no leader, and cannot tell whether ${site} serves`);
     }
     const agents = agentsAt(group, site).map((agent) => targetKey(group.id, site, agentTarget(agent)));
@@ -246,7 +246,7 @@ export class ServiceParts {
         `Pointsman has stopped ${group.id} at ${site} for a switch to ${state.plan?.to}, which has not succeeded: see \`pointsman explain ${group.id}\``,
       );
     return checks.every((one) => one.verdict === "up") && checks.length + agents.length > 0
-      ? this.#ifReached(state, `the checks of ${site} pass`)
+      ? this.#ifReached(state, site, `the checks of ${site} pass`)
       : unknown(`no majority sees the checks of ${site} pass`);
   }
 }

@@ -225,13 +225,14 @@ export class OutageMeter {
   #agentSigns({ config, group }: Input, site: SiteId): Sign[] {
     const sinceMonoMs = this.#context.monoMs - MISSED_INTERVALS * leaseTerms(config.timings).renewEveryMs;
     const signs = agentsAt(group, site).flatMap((agent): Sign | [] => {
-      const { isServing, isSpare, atMonoMs } = this.#parts.gaps.servingOf(agent, group.id);
+      const { isServing, isSpare, atMonoMs, lapse } = this.#parts.gaps.servingOf(agent, group.id);
       if (isSpare && agentsAt(group, site).length > 1) return [];
       // The tick allows for the time that even the fastest report takes to arrive.
       return {
         isFailing: !isServing,
         isOverdue: atMonoMs < sinceMonoMs,
         wellAtMonoMs: atMonoMs - config.timings.tickMs,
+        lapses: lapse === undefined ? [] : [{ ...lapse, fromMs: lapse.fromMs - config.timings.tickMs }],
       };
     });
     if (!needsOneAgent(group, site)) return signs;

@@ -3,6 +3,7 @@
  * the group stays there: where the names point, and what agents found on their hosts. All witnesses check, because any
  * one of them may lack the key or connectivity. The results reach the leader in their views.
  */
+import type { SiteId } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
 import { agentsAt } from "../../model/agents/lease.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../model/config.js";
@@ -62,6 +63,12 @@ export class PrimaryDiscovery {
     // Until a group is enabled, people move it by hand.
     if (wasObserved && !this.#isObserved(group)) return [];
     return [{ ...look, signs: [...look.signs, ...this.#atHosts(group)] }];
+  }
+
+  /** The sites that the group's names point to; none if that is unknown, or the group has had a primary. */
+  namedSites(group: string): readonly SiteId[] {
+    const found = this.#isOpen(group) ? this.#found.get(group) : undefined;
+    return found?.look.signs.map(({ site }) => site) ?? [];
   }
 
   #atHosts(id: string): readonly ServingSign[] {
