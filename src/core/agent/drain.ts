@@ -22,6 +22,8 @@ export class Drain {
   #limitMs: number | undefined;
   /** When the kernel's timer was last started; null: new connections are not held back. */
   #heldAtMonoMs: number | null = null;
+  /** The kernel has the rules, even if their timer has expired. */
+  #hasRules = false;
   /** The wait for the connections that were open when new ones began to be held back. */
   #wait: { readonly run: number; outcome: StepOutcome | null } | null = null;
 
@@ -35,7 +37,7 @@ export class Drain {
     const heldAtMonoMs = this.#heldAtMonoMs;
     this.#limitMs = requestsMs;
     if (requestsMs === undefined) {
-      if (heldAtMonoMs !== null) this.#holdBack(0);
+      if (this.#hasRules) this.#holdBack(0);
       this.#forget();
     } else if (heldAtMonoMs === null || monoMs - heldAtMonoMs >= RENEW_MS) {
       this.#heldAtMonoMs = monoMs;
@@ -78,6 +80,7 @@ export class Drain {
   }
 
   #holdBack(forMs: number): void {
+    this.#hasRules = forMs > 0;
     this.#context.emit({ kind: "hold_back", group: this.#group, forMs });
   }
 
