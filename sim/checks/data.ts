@@ -242,7 +242,14 @@ class DataCheck {
     const bytesBefore = (ms: number): number =>
       WRITE_BYTES * lost.filter(({ atMs }) => atMs <= (lost.at(-1)?.atMs ?? 0) - ms).length;
     const isForced = this.#forced.has(plan.to);
-    if (from === undefined) return isForced ? undefined : this.#fail("FirstIsWhereDataIs", what);
+    if (from === undefined) {
+      // No position is known before the first source, so nothing shows that its own site has gone back in time.
+      const isOnlyWriter = this.#databases.every(
+        ({ site, state }) => site === plan.to || state !== "primary",
+      );
+      const isAllowed = isForced || (isOnlyWriter && this.#isAfterSetback(lost, plan.to));
+      return isAllowed ? undefined : this.#fail("FirstIsWhereDataIs", what);
+    }
     if (this.#isAfterSetback(lost, from, plan.to)) {
       const isAllowed = isForced || this.#window.bytesOutside(lost, undefined) <= this.#lossBytes;
       return isAllowed ? undefined : this.#fail("ConfirmedIsThere", what);
