@@ -186,7 +186,9 @@ export class ServedCheck {
       one.senses.hasLeader;
     const isSettled =
       isServed && state.plan?.status !== "running" && areAllOpen(group, site, open) && !this.#isFailing(site);
-    past.calmMs = counted(past.calmMs, isSettled && all.every(isCalm));
+    // Until a route step has succeeded, a name that leads to the primary does so by luck.
+    const isRouted = state.routed !== null || state.plan?.status !== "failed";
+    past.calmMs = counted(past.calmMs, isSettled && isRouted && all.every(isCalm));
 
     const isDue = past.refusedMs > BOUND_MS.served || past.knownMs > BOUND_MS.word || !past.hasGrounds;
     if (!isDue || this.#world.agenda.nowMs - past.askedAtMs < EVERY_MS.word) return;

@@ -82,8 +82,8 @@ export const SERVERS: readonly TestedServer[] = [
     program: "pg_ctl",
     parts: OF_POSTGRESQL,
     rounds: 50,
-    // These use settings that Debian's version lacks.
-    always: ["slots/subscriber", "slots/invalidated", "tls/move-without-alter-system"],
+    // The first three use settings that Debian's version lacks. The last depends on the files that a crash leaves.
+    always: ["slots/subscriber", "slots/invalidated", "tls/move-without-alter-system", "breakdown/killed"],
   },
   {
     name: "patroni-newest",
