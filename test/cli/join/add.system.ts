@@ -90,7 +90,7 @@ test("an interrupted add leaves an observed group that cannot be enabled, and co
   const text = await shown();
   assert.match(text, /# the old one/);
   const { mode, fence, sites } = parse(text).groups.api;
-  assert.deepEqual([mode, fence], ["observe", { agent: { stop: "30s" } }]);
+  assert.deepEqual([mode, fence], ["observe", { agent: { requests: "2s", stop: "30s" } }]);
   assert.deepEqual(sites.b, {
     agents: "web-b",
     targets: { service: { tcp: `${B}:${port}`, confirm: "3s", timeout: "1s" } },
