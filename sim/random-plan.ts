@@ -15,7 +15,7 @@ import { type Ailment, CHORE_AILMENTS, WRITE_AILMENTS } from "./hosts/database.j
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
-  return withRequests(withClients(drawAnyPlan(seed)));
+  return withShutdowns(withRequests(withClients(drawAnyPlan(seed))));
 }
 
 function drawAnyPlan(seed: number): Plan {
@@ -29,7 +29,7 @@ export function drawPlanOf(
   seed: number,
   only: { readonly hostile: boolean; readonly data?: boolean; readonly year?: boolean },
 ): Plan {
-  if (only.year === true) return withRequests(withClients(drawYearPlan(seed)));
+  if (only.year === true) return withShutdowns(withRequests(withClients(drawYearPlan(seed))));
   if (only.hostile) return withClients(drawHostilePlan(seed));
   const dice = new Dice(seed, "borrowed plan");
   let plan = drawPlan(seed);
@@ -54,6 +54,20 @@ function withRequests(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "requests");
   if (!plan.cluster.agents || plan.firstRelease === true || !dice.chance(0.5)) return plan;
   return { ...plan, cluster: { ...plan.cluster, requests: dice.pick(["only", "with_hooks"] as const) } };
+}
+
+/** In half of the small clusters with agents, hosts shut down in order: one at a time, or two at almost the same time. */
+function withShutdowns(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "shutdowns");
+  const { agents, groups } = plan.cluster;
+  if (!agents || groups > 3 || hasOnlyOutsiderFaults(plan) || !dice.chance(0.5)) return plan;
+  const targets = faultTargetsOf(plan.cluster, dice);
+  const draw = (): Fault => drawFault(dice, targets, ["shutdown"], plan.stormMs);
+  const more = Array.from({ length: dice.between(2, 6) }, draw).flatMap((first) => {
+    const atMs = Math.min(plan.stormMs, first.atMs + dice.between(0, 600));
+    return dice.chance(0.2) ? [first, { ...draw(), atMs }] : [first];
+  });
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** In many small clusters with agents the first group has a database. Often little else goes wrong. */

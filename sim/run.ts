@@ -56,6 +56,7 @@ import { watchRouteSlots } from "./checks/route-slots.js";
 import { ServedCheck } from "./checks/served.js";
 import { watchServices } from "./checks/services.js";
 import { watchSetAside } from "./checks/set-aside.js";
+import { watchShutdowns } from "./checks/shutdowns.js";
 import { watchStaleViews } from "./checks/stale-views.js";
 import { watchStates } from "./checks/states.js";
 import { TakeoverCheck } from "./checks/takeover.js";
@@ -292,6 +293,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchResumes(world, hosts);
   watchRestarts(world, hosts);
   watchDrains(world, hosts);
+  watchShutdowns(world, hosts);
   const checkSetAside = watchSetAside(world, hosts);
   const gaps = new GapCheck(world, hosts);
   new Orders(world);

@@ -1,7 +1,7 @@
 /**
  * The budget of automatic switches is respected (S5): no window of its length has more decisions than it allows, unless
  * an operator resumed the group in between. The continuation of a failed switch is part of that switch, and a repeat at
- * the site that holds the ticket does not count.
+ * the site that holds the ticket does not count, nor does a shutdown move.
  */
 
 import type { ClusterConfig } from "../../src/core/model/config.js";
@@ -10,7 +10,7 @@ import { setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 import { isExpiry } from "./holds.js";
 
-const MOVE = /^(failover|failback|switchover) of \S+ from .* by policy: /;
+const MOVE = /^(failover|failback|switchover) of \S+ from .* by policy: (?!site \S+ is shutting down)/;
 
 /** To be called at the end, with every audit record of the run in order. */
 export function checkBudget(config: ClusterConfig, records: readonly AuditRecord[]): void {

@@ -84,7 +84,7 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   if (group === undefined || was === undefined) return "there is no such group";
   const from = was.ticket.status === "held" ? was.ticket.site : null;
   // The site with the ticket is serving, so a failed plan there is repeated as soon as the site is up.
-  const upForMs = to === from && plan !== "switchover" ? 0 : group.stabilityMs;
+  const upForMs = (to === from && plan !== "switchover") || command.isForShutdown ? 0 : group.stabilityMs;
   if (atMs - (sinceMs(state, group, to, "up") ?? atMs + 1) < upForMs)
     return `${to} is not on record as up for ${upForMs} ms`;
   const checks = group.sites
@@ -95,7 +95,9 @@ function objection(state: State, command: Decide, atMs: number): string | null {
     checks?.some(({ id }) => targetSinceMs(state, `${group.id}/${to}/${id}`, "up") === Infinity)
   )
     return `${to} is not on record as passing its checks for promotion`;
-  const isPlanned = plan === "failback" || (plan === "switchover" && command.by === "policy");
+  if (command.isForShutdown && was.mode !== "automatic") return `its mode is ${was.mode}`;
+  const isPlanned =
+    plan === "failback" || (plan === "switchover" && command.by === "policy" && !command.isForShutdown);
   if (isPlanned && from !== null && state.config !== null && setOf(state.config, group.id).length === 0) {
     const gain = lostWeight(state, group, from, "down", atMs) - lostWeight(state, group, to, "up", atMs);
     if (gain < (plan === "failback" ? 0 : 1)) return `${to} is not on record as healthier than ${from}`;
@@ -135,8 +137,8 @@ function objection(state: State, command: Decide, atMs: number): string | null {
 
 /** A failover waits only after another failover, which may have been forced. */
 export function waitsForHoldDown(was: GroupState, kind: string): boolean {
-  const last = [was.plan, ...movesOf(was)].find(
-    (one) => one?.endedAtMs === was.lastSwitchAtMs && one.from !== null,
+  const last = [was.plan, ...movesOf(was).toReversed()].find(
+    (one) => one?.status === "done" && one.from !== null,
   );
   return (
     kind !== "failover" ||

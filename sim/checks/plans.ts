@@ -56,6 +56,7 @@ export function watchPlans(world: World): void {
     if (
       isPlanned &&
       !mayStay &&
+      !plan.isForShutdown &&
       plan.status === "failed" &&
       !followsPartner &&
       !["stale_epoch", "foreign_change"].includes(code)

@@ -170,13 +170,15 @@ export function watchReasons(world: World): void {
     };
     const wrong = (name: string, what: string): Violation =>
       new Violation(name, `${plan.kind} of ${group.id} to ${plan.to}, epoch ${plan.epoch}: ${what}`);
-    // A site that already has the ticket only needs to be up, ignoring checks that have never passed.
+    // The holder, and the new site of a shutdown move, only need to be up, ignoring checks that have never passed.
     const isNeeded = (target: TargetConfig): boolean =>
       target.required && passed.has(asked(targetKey(group.id, plan.to, target.id), target));
     const isHolder = was.ticket.status === "held" && plan.to === was.ticket.site;
-    if (
-      isHolder ? isNotUp(group, plan.to, isNeeded, witnesses, fromMs) : said(plan.to, "up").includes(false)
-    ) {
+    const isDead =
+      isHolder || plan.isForShutdown
+        ? isNotUp(group, plan.to, isNeeded, witnesses, fromMs)
+        : said(plan.to, "up").includes(false);
+    if (isDead) {
       const what = `no majority had ${plan.to} on record as up for ${group.stabilityMs} ms`;
       return wrong("S5 NoSwitchToTheDead", what);
     }
@@ -195,7 +197,7 @@ export function watchReasons(world: World): void {
     if (plan.kind === "failover" && !isDown(group) && !set.some((one) => isDown(one.group)))
       return wrong("S5 NoFalseSwitch", `no majority had a target of ${was.ticket.site} on record as down`);
     const sinceMs = plan.startedAtMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY);
-    return sinceMs < group.holdDownMs && waitsForHoldDown(was, plan.kind)
+    return sinceMs < group.holdDownMs && !plan.isForShutdown && waitsForHoldDown(was, plan.kind)
       ? wrong("S5 HoldDown", `only ${sinceMs} ms after the last switch`)
       : null;
   };

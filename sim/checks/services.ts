@@ -46,6 +46,8 @@ class ServicesWatch {
   #monoMs = 0;
   #incarnation: number | null = null;
   #index = 0;
+  /** The host's shutdown no longer waits, so it may stop them. */
+  #isShuttingDown = false;
   #reply: AgentGroupReply | undefined;
   /** The highest epoch that the host was told to give up. */
   #over = 0;
@@ -74,8 +76,10 @@ class ServicesWatch {
     this.#opening = null;
     this.#onInput(input);
     for (const effect of effects) {
-      if (effect.kind === "report") this.#incarnation = effect.report.incarnation;
-      else if ("group" in effect && effect.group === this.#group) this.#onOrder(effect);
+      if (effect.kind === "report") {
+        this.#incarnation = effect.report.incarnation;
+        this.#isShuttingDown = effect.report.shutdown === "proceeding";
+      } else if ("group" in effect && effect.group === this.#group) this.#onOrder(effect);
     }
   }
 
@@ -103,6 +107,7 @@ class ServicesWatch {
     const { host } = this;
     const { isUp, hasSlept, boots, failing } = this.#manager;
     const what = `the services of ${this.#group} at ${host.agent}`;
+    if (this.#isShuttingDown) this.#owed = null;
     const owed = this.#owed;
     if (!isUp || hasSlept || host.gates.get(this.#group)?.isFreed) this.#owed = null;
     if (!isUp && !hasSlept && owed?.boots === boots && owed.epoch > this.#over) {
@@ -117,6 +122,7 @@ class ServicesWatch {
       throw new Violation("S1 BypassEnds", `${what} run without a lease after the end of the bypass`);
     const canStart =
       host.isResponsive &&
+      !this.#isShuttingDown &&
       !host.gates.get(this.#group)?.isFreed &&
       !failing.has("start") &&
       this.#graceMs >= 0;

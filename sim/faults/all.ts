@@ -13,6 +13,7 @@ import { LINKS } from "./network.js";
 import { OUTSIDE } from "./outside.js";
 import { RELEASES } from "./releases.js";
 import { SERVICES } from "./services.js";
+import { SHUTDOWNS } from "./shutdowns.js";
 import { TOGETHER } from "./together.js";
 
 export const FAULTS: Family<FaultKind> = {
@@ -29,6 +30,7 @@ export const FAULTS: Family<FaultKind> = {
   ...TOGETHER,
   ...SERVICES,
   ...DATA,
+  ...SHUTDOWNS,
 };
 
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
@@ -60,6 +62,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "bursts",
       "group_hook",
       "maintenance",
+      "shutdown",
       ...FAILSAFE_KINDS,
       ...Object.keys(SERVICES),
       ...DATA_KINDS,

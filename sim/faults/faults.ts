@@ -167,6 +167,9 @@ export interface FaultParams {
   /** The host is off until the end. */
   readonly reboot: { readonly agent: string; readonly startsDatabase: boolean };
 
+  /** The host shuts down in order, with that witness, and boots at the end. If it is not off by then, it is reset. */
+  readonly shutdown: { readonly agent: string; readonly witness?: string };
+
   /** The agent hands over; its successor starts at the end. */
   readonly agent_restart: { readonly agent: string };
   /** The agent runs a release without the failsafe until the end. */

@@ -31,6 +31,8 @@ export const PROCESS_CONFIRM_MS = 200;
 export const PROCESS_ENDED = "the process has ended";
 /** The time between two readings of a database. Unit: ms. */
 const READ_EVERY_MS = 200;
+/** The longest that a shutdown takes once it proceeds. Unit: ms. */
+const POWER_OFF_MS = 1500;
 
 /** A host's environment. */
 export interface Surroundings {
@@ -132,6 +134,8 @@ export class Host {
   #ending: { again: boolean } | null = null;
   /** It got SIGTERM. */
   #isStopping = false;
+  /** Continues the shutdown that waits for the agent. */
+  #proceed: (() => void) | null = null;
   #isAsleep = false;
   /** The machine slept, and the agent has not run since. */
   #hasSlept = false;
@@ -398,6 +402,7 @@ export class Host {
     this.kill();
     this.isPowered = false;
     this.#boots++;
+    this.#proceed = null;
     this.founding = [];
     for (const manager of this.services.values()) manager.powerOff();
     for (const { database } of this.databases.values()) {
@@ -409,6 +414,25 @@ export class Host {
       gate.isBypassed = this.memory[group]?.ungated === true;
     }
     this.#note = null;
+  }
+
+  /**
+   * Like `poweroff`: waits for the agent, calls `onProceed`, stops the agent, and goes off. The returned function cuts
+   * the power if that has not happened yet.
+   */
+  shutDown(onProceed?: () => void): () => void {
+    if (!this.isPowered || this.#proceed !== null) return () => undefined;
+    const [boots, incarnation] = [this.#boots, this.#incarnation];
+    const cutPower = (): void => (this.#boots === boots ? this.powerOff() : undefined);
+    this.#proceed = () => {
+      this.#proceed = null;
+      onProceed?.();
+      this.stop();
+      this.#around.agenda.in(this.#dice.between(1, POWER_OFF_MS), cutPower);
+    };
+    if (this.#holder === null || this.isOlder) this.#proceed();
+    else this.#when(() => this.#input(incarnation, { kind: "shutdown" }));
+    return cutPower;
   }
 
   scrap(): void {
@@ -635,6 +659,8 @@ export class Host {
       case "cancel":
         for (const jobs of this.databases.values()) jobs.cancel(effect.run);
         return;
+      case "let_shut_down":
+        return this.#proceed?.();
       case "publish":
         return;
     }

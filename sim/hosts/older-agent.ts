@@ -10,6 +10,7 @@ export function olderReport({
   heardIndex: _index,
   clockMs: _clock,
   canLeave: _canLeave,
+  shutdown: _shutdown,
   ...report
 }: AgentReport): AgentReport {
   return report;

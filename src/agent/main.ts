@@ -38,6 +38,7 @@ import { addressesFound, followFound, withServices } from "./host/found-addresse
 import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
+import { ShutdownDelay } from "./host/shutdown-delay.js";
 import { type Look, watchProcess } from "./host/watch-process.js";
 import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";
@@ -257,6 +258,15 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     end = resolve;
   });
   const listening = new ListeningCheck(config);
+  const shutdown = new ShutdownDelay(config, host.services, {
+    onBegun: () => {
+      log.info({ event: "shutdown" }, "this host is shutting down, and waits until its groups have moved");
+      runtime.post({ kind: "shutdown" });
+    },
+    // This process has promised never to start its services again.
+    onCancelled: () => void runtime.handOver(),
+    onFailed: (message) => log.warn({ code: "hands_tool_failed" }, message),
+  });
   const preflight = new HostPreflight({
     ...config,
     epochFile: epochPath(config.dataDir),
@@ -306,6 +316,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     clearTimeout(headStart);
     preflight.stop();
     ending.abort();
+    const delayEnded = shutdown.close(last !== undefined);
     const jobsEnded = Promise.all([...databases.values()].map((one) => one.close()));
     if (last === undefined) await transport.settle(LAST_REPORT_MS);
     else
@@ -322,6 +333,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     await withDeadline(pins.saved, last === undefined ? LAST_REPORT_MS : HANDOVER_MS.report, null);
     // A stop lets a rewind finish. A handover has waited for that already.
     await (last === undefined ? jobsEnded : withDeadline(jobsEnded, HANDOVER_MS.report, null));
+    await delayEnded;
     release();
     end(code);
   };
@@ -355,6 +367,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
       });
     },
     send: transport.sendMessage,
+    letShutDown: () => shutdown.letProceed(),
     publish: (event) => {
       logEvent(log, event);
       const isAnswer = event.kind === "bypassed" || event.kind === "bypass_ended";
@@ -394,8 +407,10 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     }, ending.signal);
   }
   void followFound(groups, host, found, (now) => runtime.post({ kind: "found", found: now }), ending.signal);
+  shutdown.watch();
   const headStart = setTimeout(
     () => {
+      shutdown.install();
       preflight.start();
       watchProcesses(config, runtime, preflight, looks, log, ending.signal);
     },

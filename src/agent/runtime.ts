@@ -33,6 +33,7 @@ export interface AgentWorld {
   report(report: AgentReport): void;
   send(message: FailsafeMessage, address: string | null): void;
   publish(event: AgentEvent): void;
+  letShutDown?(): void;
   /** Called once. `thrown`: the error, if one caused the halt. `note`: the handover state, after a handover. */
   halt(code: number, reason: string, thrown: unknown, note?: HandoverState): void;
 }
@@ -193,6 +194,8 @@ export class AgentRuntime {
         return this.#runs.get(effect.run)?.controller.abort();
       case "publish":
         return world.publish(effect.event);
+      case "let_shut_down":
+        return world.letShutDown?.();
       case "halt":
         return this.#halt(0, effect.reason, null, effect.note);
     }

@@ -8,7 +8,18 @@ import type { Job, Load } from "./job.js";
 /** In the order in which they start. Short jobs come last, so that both cores stay busy to the end. */
 export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   databases: ["postgresql", "patroni", "mysql", "mariadb", "redis", "valkey", "drivers"],
-  slow: ["first", "add", "manual", "compose", "kubernetes", "upgrade", "ordeals", "clusters", "components"],
+  slow: [
+    "first",
+    "add",
+    "reboots",
+    "manual",
+    "compose",
+    "kubernetes",
+    "upgrade",
+    "ordeals",
+    "clusters",
+    "components",
+  ],
   proofs: ["sim", "mutants", "simulated", "explore", "storage", "fuzz", "properties"],
   benchmarks: ["start", "cost", "failover", "peers", "harm", "scale", "changes"],
 };
@@ -27,6 +38,7 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
   ["e2e/first-cluster", "first"],
   ["e2e/add-leave", "add"],
   ["e2e/guided-application", "add"],
+  ["e2e/patch-night", "reboots"],
   ["e2e/manual-", "manual"],
   ["e2e/containers/compose", "compose"],
   ["e2e/containers/kubernetes", "kubernetes"],

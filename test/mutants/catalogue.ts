@@ -34,6 +34,7 @@ import { REMOVED_GROUPS } from "./catalogue/removed-groups.js";
 import { REPLICATION } from "./catalogue/replication.js";
 import { SERVED } from "./catalogue/served.js";
 import { SERVICES } from "./catalogue/services.js";
+import { SHUTDOWN } from "./catalogue/shutdown.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
 import { TAKEOVER } from "./catalogue/takeover.js";
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MOVES,
   ...NEW_SITE,
   ...DRAIN,
+  ...SHUTDOWN,
   ...COLD_STANDBY,
   ...READINESS,
   ...TICKETS,

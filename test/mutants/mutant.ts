@@ -29,6 +29,7 @@ export interface Mutant {
     | "client"
     | "cold"
     | "requests"
+    | "shutdown"
     | "together"
     | "takeover"
     | "year"
@@ -54,6 +55,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   P: "Detection, decisions and plans",
   W: "The new site of a plan",
   DR: "The drain of requests",
+  SH: "Orderly shutdowns",
   J: "Cold standbys",
   Y: "Readiness",
   T: "Tickets and agents",

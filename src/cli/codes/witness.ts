@@ -276,6 +276,11 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "the gate is shut, so this host serves nobody; stop or demote the service here by hand",
       ],
       [
+        "shutdown_as_primary",
+        "the host shuts down while it is still a primary, so clients wait for a failover or for its return",
+        "see `pointsman status` and `pointsman history` on another machine",
+      ],
+      [
         "wrong_site",
         "the configuration lists this agent at a different site from the one in its own file; its host does not serve",
         "correct the site in the configuration, or in the agent's file and restart the agent",

@@ -43,6 +43,7 @@ import { Orders } from "./orders.js";
 import { type FailsafeGroup, PromiseExchange } from "./promise-exchange.js";
 import { Promises } from "./promises.js";
 import { Services } from "./services.js";
+import { Shutdown } from "./shutdown.js";
 import { Watches, type WatchRule } from "./watches.js";
 
 export interface AgentCoreOptions {
@@ -109,6 +110,7 @@ export class Agent {
   readonly #context = new AgentContext();
   readonly #pace = new AgentPace();
   readonly #leaving = new Leaving(this.#context);
+  readonly #shutdown: Shutdown;
   #groups: readonly HeldGroup[] = [];
   /** The groups that are leaving. They keep their epochs, and their part in another site's failsafe. */
   #departed: readonly HeldGroup[] = [];
@@ -134,6 +136,7 @@ export class Agent {
   constructor(options: AgentCoreOptions) {
     this.#options = options;
     this.#found = options.found ?? {};
+    this.#shutdown = new Shutdown(options.site, this.#context);
     this.#exchange = new PromiseExchange(options, this.#context, [], 0);
   }
 
@@ -235,6 +238,8 @@ export class Agent {
         return this.#groups
           .find(({ id }) => id === input.group)
           ?.watches.onWatched(input.watch, input.absent, monoMs);
+      case "shutdown":
+        return this.#shutdown.begin(this.#seq + 1, monoMs);
       case "stop":
         this.#stoppingUntilMonoMs ??= monoMs + STOP_TIMEOUT_MS;
         return this.#closeAll("the agent was asked to stop");
@@ -331,6 +336,7 @@ export class Agent {
     }
     this.#exchange.onReplies(reply.groups, this.#monoMs);
     this.#leaving.onReplies(reply.groups);
+    this.#shutdown.onReply(reply, this.#monoMs);
   }
 
   /**
@@ -349,7 +355,15 @@ export class Agent {
   }
 
   #onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
-    const { renewed: _, recordedGaps: _recorded, leave: _leave, requestsMs, orders, ...kept } = reply;
+    const {
+      renewed: _,
+      recordedGaps: _recorded,
+      leave: _leave,
+      isMoving: _isMoving,
+      requestsMs,
+      orders,
+      ...kept
+    } = reply;
     group.gaps.onReply(reply);
     group.reply = kept;
     group.database?.onReply(kept, this.#monoMs);
@@ -421,6 +435,7 @@ export class Agent {
       own: memory.own,
       serving: gate.serving(monoMs),
       order: order?.key.step === "promote" || hasHookRun ? order : undefined,
+      isShuttingDown: this.#shutdown.stage !== undefined,
     });
     // Clients need not wait for the commit of the promotion's outcome: the log names the source already.
     const isPromoted =
@@ -434,11 +449,14 @@ export class Agent {
     if (services === undefined) return;
     const monoMs = this.#monoMs;
     const isElsewhere = reply !== null && !isBeforeTicket(reply) && reply.primary !== this.#options.site;
+    const isProceeding = this.#shutdown.stage === "proceeding";
+    // Services that have never had a lease are left to the shutdown itself.
+    const isEnding = isProceeding && !services.isOpenEnded;
     services.update(monoMs, {
-      leaseEndMonoMs: gate.leaseEnd(monoMs),
+      leaseEndMonoMs: isProceeding ? null : gate.leaseEnd(monoMs),
       stopMs: reply === null ? null : (reply.stopMs ?? 0),
       // A deposed leader may not know of this host's epoch. In doubt the deadline decides, if there is one.
-      isOver: isElsewhere && (reply.over >= memory.own || services.isOpenEnded),
+      isOver: isEnding || (isElsewhere && (reply.over >= memory.own || services.isOpenEnded)),
       isBypassed: memory.ungated === true,
       isBeforeEpoch: memory.seen === NONE,
       mayServe: reply?.serve === true && database?.blocksClients !== true,
@@ -517,6 +535,7 @@ export class Agent {
     }
     this.#persist();
     this.#renewTogether();
+    this.#awaitShutdown();
     for (const group of this.#groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
       this.#runHooks(group);
@@ -543,6 +562,13 @@ export class Agent {
       this.#runServices(group);
     }
     if (this.#handingOverUntilMonoMs !== null) this.#handOver(this.#handingOverUntilMonoMs);
+  }
+
+  #awaitShutdown(): void {
+    if (this.#shutdown.stage === undefined) return;
+    const held = this.#groups.flatMap(({ id, reply }) => (reply?.held == null ? [] : id));
+    const isStopping = this.#groups.some(({ services }) => services?.isBusy);
+    this.#shutdown.update(this.#monoMs, isStopping, held);
   }
 
   /** A lease that is due takes along those that are half due, so that all soon share one report and one reply. */
@@ -578,6 +604,7 @@ export class Agent {
     const { agent, incarnation, address, host } = this.#options;
     const failsafe = this.#exchange.reports(this.#terms, this.#monoMs);
     const left = this.#leaving.reports;
+    const { stage: shutdown } = this.#shutdown;
     const report: AgentReport = {
       agent,
       incarnation,
@@ -593,6 +620,7 @@ export class Agent {
       clockMs: this.#context.clock.nowMs,
       canLeave: true,
       ...(left.length > 0 && { left }),
+      ...(shutdown && { shutdown }),
     };
     this.#context.emit({ kind: "report", report });
   }

@@ -127,6 +127,8 @@ export type AgentInput =
       readonly watch: number;
       readonly absent: string | null;
     }
+  /** The host has begun to shut down, and keeps everything running until `let_shut_down`. */
+  | { readonly kind: "shutdown" }
   /** The process was asked to stop: everything is closed, then `halt`. */
   | { readonly kind: "stop" }
   /** A successor is about to start: renew the open gates once more, leave them open, and `halt` with handover state. */
@@ -219,6 +221,8 @@ export type AgentEffect =
   /** Stop that hook or job if possible: it is no longer needed. */
   | { readonly kind: "cancel"; readonly run: number }
   | { readonly kind: "publish"; readonly event: AgentEvent }
+  /** The shutdown need not wait any longer. */
+  | { readonly kind: "let_shut_down" }
   /**
    * Stop the process. Without handover state (`note`), every gate is closed, or could not be closed and will expire.
    * With it, finish the kernel operations already given, leave gates, addresses and routes in place, and save the state

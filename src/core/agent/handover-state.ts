@@ -45,7 +45,7 @@ export interface GapsHandover {
 
 export type SavedReply = Omit<
   AgentGroupReply,
-  "renewed" | "recordedGaps" | "requestsMs" | "orders" | "leave"
+  "renewed" | "recordedGaps" | "requestsMs" | "isMoving" | "orders" | "leave"
 >;
 
 export interface PromisesHandover {
@@ -61,7 +61,7 @@ export interface PromisesHandover {
 /** Drops database positions, which would go out of date in the handover state, and the peers, which are on disk. */
 export function forHandover({ peers: _peers, ...reply }: SavedReply): SavedReply {
   if (reply.data === undefined) return reply;
-  const { reading: _, expected: _expected, ...data } = reply.data;
+  const { reading: _, expected: _expected, shuttingDown: _sites, ...data } = reply.data;
   return { ...reply, data };
 }
 
@@ -71,7 +71,7 @@ export function fromHandover({ data, ...reply }: SavedReply): AgentGroupReply {
   return { ...reply, renewed: null, orders: [], ...(data && { data: { ...data, expected } }) };
 }
 
-const data = shape<Omit<DataReply, "reading" | "expected">>({
+const data = shape<Omit<DataReply, "reading" | "expected" | "shuttingDown">>({
   isSynchronous: flag,
   isStrict: optional(flag),
   isLeaving: flag,

@@ -103,7 +103,7 @@ export function lookup<T>(record: Readonly<Record<string, T>>, key: string): T |
 /** Before this log version a person could write `policy` as their name, and only people asked for switchovers. */
 const POLICY_SWITCHOVERS_SINCE_VERSION = 8;
 
-/** Whether policy itself decided this switchover, because the primary is degraded. */
+/** Whether policy itself decided this switchover, because the primary is degraded or shutting down. */
 export function isPolicySwitchover(state: Pick<State, "logVersion">, kind: PlanKind, by: string): boolean {
   return (
     kind === "switchover" && by === "policy" && (state.logVersion ?? 0) >= POLICY_SWITCHOVERS_SINCE_VERSION

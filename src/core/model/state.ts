@@ -279,6 +279,8 @@ export interface Plan {
   readonly steps: readonly StepRecord[];
   /** A switchover whose old site was down when it was decided: its steps tolerate what those of a failover do. */
   readonly leavesDownSite?: boolean;
+  /** A switchover away from a site that is shutting down. It starts no hold-down, and a failure is not rolled back. */
+  readonly isForShutdown?: boolean;
   /** An operator has taken responsibility for the new site's data. */
   readonly acceptsLoss?: boolean;
   /** The first switch of an observed group, or its repetition: the service ran before it, and may run if it fails. */

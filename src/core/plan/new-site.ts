@@ -101,7 +101,9 @@ function hasAlternative(input: Input, plan: Plan, step: StepName): boolean {
   if (plan.kind === "rollback" && plan.from === null)
     return input.state.mode !== "hold" && isHostLost(input, plan.to);
   if (follows === "wait") return false;
-  return isPlanned(plan) ? canGoBack(input, plan) : input.newSite?.hasOtherCandidate() === true;
+  // Until the grant, a shutdown move that ends costs nothing: its old site may go on serving.
+  const isLikeFailover = !isPlanned(plan) || (plan.isForShutdown && isGranted(input.state, plan));
+  return isLikeFailover ? input.newSite?.hasOtherCandidate() === true : canGoBack(input, plan);
 }
 
 /** Whether a planned move could return to its old site. That site's service may be down only because it was stopped. */

@@ -17,6 +17,7 @@
  * - a rollback to a site that never lost the ticket, and is now lost itself: no hold, so that a failover can follow.
  * - a switchover from a site that was already down, once the new site has the ticket: hold. A failed fence also ends in
  *   a hold, unless the move includes a drain or the step has `onFailure: rollback`.
+ * - a shutdown move: never rolled back, since its old site is going away. Policy continues with a failover.
  * - failover and first grant: the next candidate or a hold, according to `onFailure`.
  * - a prerequisite that one witness lacks, such as a key, ends nothing until every witness has tried. A failover keeps
  *   retrying its route step while the names point to a site that is down and the name server may still accept the
@@ -129,9 +130,14 @@ export function nextAction(input: PlanInput): PlanAction {
   if (plan.aborted !== null) return stopPlan(input, plan);
   const own = ownAction(input, plan);
   const hasFailed = own.kind === "close" && own.status !== "done";
-  return hasFailed || currentStep(plan)?.status === "begun"
-    ? own
-    : (togetherAction(input, plan) ?? beforeGrant(input, plan, own) ?? own);
+  if (hasFailed || currentStep(plan)?.status === "begun") return withoutRollback(plan, own);
+  return togetherAction(input, plan) ?? withoutRollback(plan, beforeGrant(input, plan, own) ?? own);
+}
+
+/** A shutdown move has no site to go back to. */
+function withoutRollback({ isForShutdown }: Plan, action: PlanAction): PlanAction {
+  const isRollback = action.kind === "close" && action.status === "rolled_back";
+  return isForShutdown && isRollback ? { ...action, status: "failed" } : action;
 }
 
 function ownAction(input: PlanInput, plan: Plan): PlanAction {

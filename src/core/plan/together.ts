@@ -33,7 +33,7 @@ export function togetherAction({ config, state, partners = [] }: PlanInput, plan
   });
   const undone = shares.find((share) => share.plan.status === "rolled_back");
   if (undone !== undefined && (isPlanned(plan) || isUntouched(own))) return end(undone.plan, true);
-  const canGoBack = isPlanned(plan) && !isForcedFailover(plan, partners);
+  const canGoBack = isPlanned(plan) && !plan.isForShutdown && !isForcedFailover(plan, partners);
   for (const share of shares) {
     if (share.plan.status === "running" || hasArrived(share)) continue;
     if (isUntouched(own) && !isGranted(share.state, share.plan)) return end(share.plan, canGoBack);

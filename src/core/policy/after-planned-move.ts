@@ -7,17 +7,24 @@ import { riseMsOf, targetKey } from "../model/config.js";
 import { movesOf } from "../model/move.js";
 import type { GroupState, Plan } from "../model/state.js";
 import { type PolicyInput, verdictOn } from "./candidates.js";
-import { holdDownLeftMs } from "./limits.js";
 
 /** How much of the hold-down is left for a failover. Unit: ms. */
 export function failoverHoldDownLeftMs(input: PolicyInput): number {
-  if (holdDownLeftMs(input) === 0) return 0;
+  if (input.nowMs - lastMoveAtMs(input) >= input.group.holdDownMs) return 0;
   const leftMs = (input.merged ?? [input]).map((member) => {
     const neededMs = wasLastSwitchPlanned(member.state) ? promotionLagMs(member) : Number.POSITIVE_INFINITY;
     const holdDownMs = Math.min(input.group.holdDownMs, neededMs);
-    return holdDownLeftMs({ ...member, group: { ...member.group, holdDownMs } });
+    return lastMoveAtMs(member) + holdDownMs - input.nowMs;
   });
   return Math.max(0, ...leftMs);
+}
+
+/** A shutdown move starts no hold-down, but the verdicts lag behind it as they do behind any other move. */
+export function lastMoveAtMs(input: PolicyInput): number {
+  const times = (input.merged ?? [input]).map(({ state: { plan, lastSwitchAtMs } }) =>
+    plan?.isForShutdown && plan.status === "done" ? plan.endedAtMs : lastSwitchAtMs,
+  );
+  return Math.max(...times.map((atMs) => atMs ?? Number.NEGATIVE_INFINITY));
 }
 
 /** A rollback counts as part of the planned move that it undoes, and a switchover from a dead site as a failover. */

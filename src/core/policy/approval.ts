@@ -21,6 +21,7 @@ export interface Move extends Switch {
   readonly evidence: readonly string[];
   /** As in the plan. */
   readonly acceptsLoss?: boolean;
+  readonly isForShutdown?: boolean;
   /** The moves of the other groups that are decided with it. Absent: none. */
   readonly others?: readonly (Move & { readonly group: string })[];
 }

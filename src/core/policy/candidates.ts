@@ -7,8 +7,9 @@
  */
 
 import type { SiteId, WitnessId } from "../base/ids.js";
-import { agentsAt } from "../model/agents/lease.js";
-import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
+import { type ShutdownOf, type ShutdownStage, shutdownAt } from "../model/agents/shutdown.js";
+import { type ClusterConfig, type GroupConfig, majority, targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/database/data.js";
 import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Discovery, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
@@ -36,6 +37,8 @@ export interface PolicyInput {
   readonly isSilent?: (agent: string) => boolean;
   /** Whether the leader has missed that agent's last few reports, or has had none yet. Absent: it has not. */
   readonly isOverdue?: (agent: string) => boolean;
+  /** What agents have told the leader about a shutdown. Absent: nothing. */
+  readonly shutdownOf?: ShutdownOf;
 }
 
 /** What this witness knows about one witness's view. */
@@ -87,10 +90,25 @@ export function whyUnfit(input: PolicyInput, site: SiteId): string | null {
   return failed.length === 0 ? null : `fails its checks for promotion (${targetsBecause(failed)})`;
 }
 
-/** Why `site` is excluded until an operator acts, as a phrase to follow its name; null if it is not. */
+/** The stage of a shutdown that takes `site` down, for the group or for one that is merged into it. */
+export function shutdownOfSite(input: PolicyInput, site: SiteId): ShutdownStage | undefined {
+  const stages = (input.merged ?? [input]).map((one) => {
+    const isUp = (agent: string): boolean =>
+      verdictOn(one, site).targets.some(
+        ({ target, verdict }) =>
+          target === targetKey(one.group.id, site, agentTarget(agent)) && verdict !== "down",
+      );
+    return one.shutdownOf && shutdownAt(one.group, site, one.shutdownOf, isUp);
+  });
+  return stages.includes("proceeding") ? "proceeding" : stages.find((stage) => stage !== undefined);
+}
+
+/** Why `site` is excluded whatever its health, as a phrase to follow its name; null if it is not. */
 export function whyExcluded(input: PolicyInput, site: SiteId): string | null {
   if (input.state.failedSites.includes(site))
     return "is excluded since a switch to it failed (`pointsman resume` admits it again)";
+  if (shutdownOfSite(input, site) !== undefined && verdictOn(input, site).verdict !== "down")
+    return "is shutting down";
   return isUnderMaintenance(input, site) && input.state.ticket.site !== site
     ? `is under maintenance (\`pointsman drain-site ${site} --end\` admits it again)`
     : whyAhead(input, site);

@@ -5,13 +5,13 @@ export const POLICY_CODES = {
   initial: "the group gets its first primary",
   failover: "the primary is down and a candidate takes over",
   failback: "a site of higher priority takes over again, as configured",
-  switchover: "the primary is degraded, and a healthier site takes over",
+  switchover: "the primary is shutting down, or it is degraded and a healthier site takes over",
   rollback: "a failed switchover or failback is undone",
   plan_running: "a plan is under way",
   primary_up: "the primary is up; nothing to do",
   primary_degraded: "the primary is up but degraded, and no healthier site can take over now",
   failover_waits:
-    "the primary is down; the new site has to answer once more first, or the primary has only just been promoted",
+    "the primary is down; the new site has to answer once more first, or the primary has only just been promoted or is still shutting down",
   failback_waits: "the primary is up; the site to fail back to is not ready yet",
   primary_unknown: "no majority agrees on whether the primary is up or down",
   agents_missing:

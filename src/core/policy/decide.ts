@@ -7,7 +7,7 @@ import { describeLeave } from "../model/agents/leave.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
-import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";
+import { type PolicyInput, shutdownOfSite, verdictOn, whyExcluded } from "./candidates.js";
 import { allEvidence, stay, switchTo } from "./decisions.js";
 import { degrading } from "./degraded.js";
 import { names } from "./evidence-text.js";
@@ -68,6 +68,7 @@ export function isAtRest(input: PolicyInput): boolean {
   const mayReturn = (one: SiteId): boolean => isUp(one) && whyExcluded(input, one) === null;
   if (input.partners?.every(isAtRest) === false) return false;
   if (degrading(input, site).length > 0) return false;
+  if (group.sites.some((one) => isUp(one.site) && shutdownOfSite(input, one.site))) return false;
   return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn));
 }
 
@@ -94,12 +95,12 @@ function wantedMove(input: PolicyInput): Wanted {
   const decision = decideTogether(input, decideAlone);
   if (decision.kind === "wait") return stay(input, decision.code, decision.message);
   if (decision.kind !== "move") return decision;
-  const { plan, to, movers } = decision;
+  const { plan, to, movers, isForShutdown } = decision;
   const together = `${names(movers.map(({ group }) => group.id))} move together`;
   const reason = movers.length > 1 ? `${decision.reason}; ${together}` : decision.reason;
   const cause = membersOf(input).find(isPrimaryDown);
   const moveOf = (mover: PolicyInput) => {
-    const move = switchTo(mover, plan, to, reason);
+    const move = { ...switchTo(mover, plan, to, reason), ...(isForShutdown && { isForShutdown }) };
     return cause === undefined || cause === mover
       ? move
       : { ...move, evidence: [...allEvidence(cause), ...move.evidence] };

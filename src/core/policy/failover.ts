@@ -4,13 +4,15 @@ import { targetKey } from "../model/config.js";
 import { DATA_TARGET, isSourceInDoubt, isSourceUnwatched } from "../model/database/data.js";
 import { forceCommand } from "../model/database/text.js";
 import { isLastPlanFailed } from "../model/group.js";
-import { failoverHoldDownLeftMs, mayBeRecovering } from "./after-planned-move.js";
+import { failoverHoldDownLeftMs, lastMoveAtMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";
+import { withoutStability } from "./before-shutdown.js";
 import {
   firstCandidate,
   isAllDown,
   isHeardSince,
   type PolicyInput,
+  shutdownOfSite,
   verdictOn,
   whyExcluded,
   whyNotCandidate,
@@ -73,6 +75,14 @@ function howToForce(input: PolicyInput, primary: SiteId): string {
     : `; bring ${primary} back, or ${choice} \`pointsman switchover ${input.group.id} --to ${site} --primary-down --despite-checks\``;
 }
 
+/** A site that is not stable yet is named too: the page is sent only once, and `--wait` waits for that. */
+function howToMoveNow(input: PolicyInput, primary: SiteId): string {
+  const { site } = firstCandidate(withoutStability(input), otherSites(input, primary));
+  return site === null
+    ? ""
+    : `; to move sooner, run \`pointsman switchover ${input.group.id} --to ${site} --primary-down --wait\``;
+}
+
 function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
   if (isAllDown(input)) return allDown(input);
   const down = `site ${primary} is primary and down (${siteBecause(verdictOn(input, primary))})`;
@@ -81,7 +91,7 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
     return stay(
       input,
       "hold_down",
-      `${down}; the last switch was ${duration(input.nowMs - (input.state.lastSwitchAtMs ?? 0))} ago, and the hold-down ends in ${duration(leftMs)}`,
+      `${down}; the last switch was ${duration(input.nowMs - lastMoveAtMs(input))} ago, and the hold-down ends in ${duration(leftMs)}${howToMoveNow(input, primary)}`,
     );
   }
   if (budgetLeftMs(input) > 0) return stay(input, "budget_spent", `${down}; ${describeBudget(input)}`);
@@ -146,6 +156,8 @@ function settle(input: PolicyInput): Wanted {
   if (holder !== null && !input.state.failedSites.includes(holder)) {
     const verdict = verdictOn(input, holder);
     const held = `${failed}, and site ${holder} is still primary`;
+    if (verdict.verdict === "up" && shutdownOfSite(input, holder) !== undefined)
+      return stay(input, "failover_waits", `${held}; it is shutting down, and is replaced once it is down`);
     if (verdict.verdict === "up") return switchTo(input, "failover", holder, `${held} and is up`);
     if (verdict.verdict === "unknown") {
       const why = `${held}; no majority agrees on whether it is up or down (${siteBecause(verdict)}), and nothing moves until one does`;

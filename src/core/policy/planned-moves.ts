@@ -1,8 +1,9 @@
-/** Automatic moves while the primary is up: away from a degraded site, and failback. */
+/** Automatic moves while the primary is up: away from a site that is shutting down or degraded, and failback. */
 
 import type { SiteId } from "../base/ids.js";
 import type { Wanted } from "./approval.js";
-import { type PolicyInput, verdictOn, whyNotCandidate, whyUnrepaired } from "./candidates.js";
+import { moveBeforeShutdown } from "./before-shutdown.js";
+import { type PolicyInput, shutdownOfSite, verdictOn, whyNotCandidate, whyUnrepaired } from "./candidates.js";
 import { stay, switchTo } from "./decisions.js";
 import { whyDegraded, whyNotHealthy } from "./degraded.js";
 import { duration } from "./evidence-text.js";
@@ -11,6 +12,11 @@ import { budgetLeftMs, holdDownLeftMs, limitsOf } from "./limits.js";
 import { betterSites, otherSites } from "./site-order.js";
 
 export function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
+  const move = moveBeforeShutdown(input, primary);
+  if (move !== null) return move;
+  // Any other move could be rolled back to a host that is off.
+  if (shutdownOfSite(input, primary) !== undefined)
+    return stay(input, "primary_up", `site ${primary} is primary and shutting down`);
   const why = whyDegraded(input, primary);
   if (why === null) return failBack(input, primary);
   const degraded = `site ${primary} is primary and degraded: ${why}`;

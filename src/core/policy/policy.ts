@@ -21,7 +21,9 @@
  * - A site that served before its group had agents keeps the ticket until they run: nothing else can stop it serving.
  * - A primary that is only degraded is replaced by a planned move, which obeys the hold-down and the budget
  *   (planned-moves.ts).
- * - Every finished plan except the first grant starts a hold-down, but a failover waits only for that of a failover.
+ * - A primary that is shutting down is left by a planned move, in place of the failover (before-shutdown.ts).
+ * - Every finished plan except the first grant and a shutdown move starts a hold-down, but a failover waits only for
+ *   that of a failover.
  */
 // biome-ignore-all lint/performance/noBarrelFile: the entry point of this module
 

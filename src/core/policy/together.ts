@@ -13,6 +13,7 @@ import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";
 import type { Wanted } from "./approval.js";
+import { withoutStability } from "./before-shutdown.js";
 import {
   isHeardSince,
   type PolicyInput,
@@ -35,6 +36,7 @@ export type SetDecision =
       readonly plan: PlanKind;
       readonly to: SiteId;
       readonly reason: string;
+      readonly isForShutdown?: boolean;
       /** In the order of the set; includes the member being evaluated. */
       readonly movers: readonly PolicyInput[];
     };
@@ -68,7 +70,7 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
   const joint = jointInput(input);
   const wanted = decideOne(joint);
   if (wanted.kind === "stay") return wait(wanted.standing.code as PolicyCode, wanted.standing.message);
-  const { plan, to, reason } = wanted;
+  const { plan, to, reason, isForShutdown } = wanted;
   // Such a member may hold its ticket at this site, and would retry here while the others leave.
   const unfinished = members.find((one) => !isPlaced(one) && isLastPlanFailed(one.state));
   const isPlanned = plan === "failback" || plan === "switchover";
@@ -90,7 +92,10 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
       `it stays at ${siteOf(input)}; of the groups that move together, ${idsOf(movers)} should move to ${to}`,
     );
   for (const mover of movers) {
-    const why = mover.state.mode === "hold" && mover !== input ? "is on hold" : whyStuck(mover, to, isRetry);
+    const why =
+      mover.state.mode === "hold" && mover !== input
+        ? "is on hold"
+        : whyStuck(isForShutdown ? withoutStability(mover) : mover, to, isRetry);
     if (why !== null)
       return wait(
         "partner_blocks",
@@ -105,7 +110,7 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
       "failover_waits",
       `site ${siteOf(unheard)} is down for ${unheard.group.id}, and site ${to} has not answered a majority since that began; one cause may have hit both`,
     );
-  return { kind: "move", plan, to, reason, movers };
+  return { kind: "move", plan, to, reason, movers, ...(isForShutdown && { isForShutdown }) };
 }
 
 /** Why a member cannot move to the site that the set wants, as a phrase to follow the member's name. */

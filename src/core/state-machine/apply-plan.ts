@@ -106,6 +106,7 @@ function startPlan(state: State, stamp: Stamp, command: CommandOf<"decide">): Ch
     cursor: 0,
     steps: command.steps.map(pendingStep),
     ...(command.leavesDownSite === true ? { leavesDownSite: true } : {}),
+    ...(command.isForShutdown === true && { isForShutdown: true }),
     ...(command.acceptsLoss === true ? { acceptsLoss: true } : {}),
     ...(isOfLiveService(group, command) && { isOfLiveService: true }),
     aborted: null,
@@ -381,7 +382,9 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
       command.because === undefined ? failedSitesAfter(state, group, plan, status) : group.failedSites,
     ...(status === "done" ? { notedCode: null } : {}),
     // The first grant, and a grant back to the same site, move nothing, so they start no hold-down.
-    ...(status === "done" && plan.from !== null ? { lastSwitchAtMs: stamp.nowMs } : {}),
+    ...(status === "done" && plan.from !== null && !plan.isForShutdown
+      ? { lastSwitchAtMs: stamp.nowMs }
+      : {}),
     ...(status === "done" ? automaticSwitches(state, group, plan, stamp) : {}),
   };
   const tail: AuditEvent[] =
@@ -398,8 +401,8 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
 }
 
 /**
- * What a finished plan costs from the budget of automatic switches. Operators' moves, rollbacks and grants back to the
- * same site are free.
+ * What a finished plan costs from the budget of automatic switches. Operators' moves, shutdown moves, rollbacks and
+ * grants back to the same site are free.
  */
 function automaticSwitches(
   state: State,
@@ -411,7 +414,7 @@ function automaticSwitches(
   const isAutomatic =
     (plan.by === "policy" && (plan.kind === "failover" || plan.kind === "failback")) ||
     isPolicySwitchover(state, plan.kind, plan.by);
-  if (budget === undefined || !isAutomatic || plan.from === null) return {};
+  if (budget === undefined || !isAutomatic || plan.from === null || plan.isForShutdown) return {};
   return { automaticAtMs: [...(group.automaticAtMs ?? []), stamp.nowMs].slice(-budget.switches) };
 }
 
@@ -427,7 +430,7 @@ function endWords(plan: Plan, status: CommandOf<"close">["status"]): string {
  * Which sites are excluded after a plan. The target is blamed if the plan failed after it was granted the ticket, but
  * not for a failed precheck or a fence that failed elsewhere. After a failback or a switchover by policy that got past
  * its precheck, the target is always blamed, so that the move is not retried automatically forever. Operators may retry
- * their own.
+ * their own. A shutdown move is never repeated, so it counts as a failover.
  */
 function failedSitesAfter(
   state: State,
@@ -438,9 +441,10 @@ function failedSitesAfter(
   if (status === "done") return group.failedSites.filter((site) => site !== plan.to);
   if (plan.isOfLiveService) return group.failedSites;
   const blamed =
-    plan.kind === "failback" || isPolicySwitchover(state, plan.kind, plan.by)
-      ? currentStep(plan)?.step !== "precheck"
-      : (plan.kind === "failover" || plan.kind === "initial") && isGranted(group, plan);
+    plan.kind === "failover" || plan.kind === "initial" || plan.isForShutdown
+      ? isGranted(group, plan)
+      : (plan.kind === "failback" || isPolicySwitchover(state, plan.kind, plan.by)) &&
+        currentStep(plan)?.step !== "precheck";
   return blamed && !group.failedSites.includes(plan.to) ? [...group.failedSites, plan.to] : group.failedSites;
 }
 

@@ -13,7 +13,7 @@ import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
 export interface Present
-  extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent" | "isOverdue"> {
+  extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent" | "isOverdue" | "shutdownOf"> {
   /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
   /** For reports only. Absent: nothing is heard. */
@@ -79,7 +79,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     !(step === "drain" && (maySkipDrain || drainsOnlyRequests(group)) && isDown(from));
   const decisionOf = (
     { group, state }: PolicyInput,
-    { plan, from, to, reason, evidence, acceptsLoss }: Move,
+    { plan, from, to, reason, evidence, acceptsLoss, isForShutdown }: Move,
   ): DecideCommand => ({
     kind: "decide",
     group: group.id,
@@ -96,6 +96,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     by,
     ...(isApproval && state.proposal !== null ? { approves: state.proposal.index } : {}),
     ...(isDown(from) ? { leavesDownSite: true } : {}),
+    ...(isForShutdown && { isForShutdown }),
     ...(acceptsLoss === true && group.data !== undefined ? { acceptsLoss } : {}),
   });
   const others = (input.partners ?? []).flatMap((partner) => {

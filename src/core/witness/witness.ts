@@ -615,6 +615,6 @@ export class Witness {
   #onAgentReport(from: WitnessId | null, report: AgentReport, arrivedAtMonoMs?: number): void {
     if (!this.#agents.onReport(from, report, arrivedAtMonoMs)) return;
     this.#leader.onChange();
-    this.#leader.reconciler.onAgentReport();
+    this.#leader.reconciler.onAgentReport(report);
   }
 }

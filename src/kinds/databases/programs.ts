@@ -89,6 +89,8 @@ export async function detached(start: readonly string[], killSignal: NodeJS.Sign
     `KillSignal=${killSignal}`,
     "OOMPolicy=continue",
     "TimeoutSec=infinity",
+    // Like an enabled unit, it then runs until the groups have moved away before a shutdown.
+    "Before=multi-user.target",
   ];
   return ["systemd-run", "--quiet", "--collect", ...properties.flatMap((one) => ["-p", one]), ...start];
 }

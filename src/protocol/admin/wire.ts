@@ -158,7 +158,9 @@ const proposal = message<Proposal>({
 
 const moveOutage = message<MoveOutage>({ upToMs: millis, cacheMs: optional(millis) });
 
-const plan = message<Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWallMs" | "leavesDownSite">>({
+const plan = message<
+  Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWallMs" | "leavesDownSite" | "isForShutdown">
+>({
   group: string,
   epoch: epochCount,
   kind: planKind,

@@ -34,7 +34,7 @@ export const SERVICES: readonly Mutant[] = [
     "a new leader waits no longer for services",
     FENCED,
     "a new leader",
-    witness("leases/lease-grantor", "sinceMonoMs + this.waitMs(lease)", "sinceMonoMs + lease.waitMs"),
+    witness("leases/lease-grantor", "sinceMonoMs + waitMs", "sinceMonoMs + lease.waitMs"),
   ),
   bug(
     "X4",

@@ -35,14 +35,14 @@ export const TICKETS: readonly Mutant[] = [
     what: "a leader that goes on leading forgets the renewals that it answered",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("leases/lease-grantor", "running.length > 0 || monoMs <", "monoMs <")],
+    edits: [witness("leases/lease-grantor", "monoMs < one.arrivedAtMonoMs + waitMs", "false")],
   },
   {
     id: "T4",
     what: "a new leader does not wait for the leases that the last one gave",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("leases/lease-grantor", "sinceMonoMs + this.waitMs(lease)", "sinceMonoMs")],
+    edits: [witness("leases/lease-grantor", "sinceMonoMs + waitMs", "sinceMonoMs")],
   },
   {
     id: "T5",

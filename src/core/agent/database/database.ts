@@ -72,6 +72,7 @@ export interface DataLeaseState {
   readonly serving: Epoch | null;
   /** The step of a plan that is waiting for the database. */
   readonly order: { readonly key: StepKey; readonly to: SiteId } | undefined;
+  readonly isShuttingDown?: boolean;
 }
 
 interface Identity {
@@ -620,7 +621,8 @@ export class Database {
       return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.#mayResume) return this.#wantedToResume(monoMs);
-    if (this.#isSpare) return [];
+    // A shutdown would cut a start or a rejoin short.
+    if (this.#isSpare || leaseState.isShuttingDown) return [];
     // A failed check is repeated: the newer files may be back, or the standby that had more may be gone.
     if (this.#check.behind !== undefined && this.#jobs.mayTry("inspect", monoMs))
       return [this.#check.inspection(this.#known)];

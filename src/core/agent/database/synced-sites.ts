@@ -9,6 +9,8 @@
  *
  * With `data.strict`, commits always wait for a standby. The last synced sites stay synced when they are lost, so that
  * they can still take over.
+ *
+ * A site that is shutting down is dropped like a lost one, but while it still confirms commits, so that none waits.
  */
 import type { Epoch, SiteId } from "../../base/ids.js";
 import type { DataFacts, DataReply, DataSource, SyncRequest } from "../../model/database/data.js";
@@ -35,6 +37,8 @@ export class SyncedSites {
   #requested: readonly SiteId[] = [];
   /** By site: the primary's position when commits began to wait for it. */
   #marks = new Map<SiteId, number>();
+  /** The sites that are to be dropped, or kept out, because they are shutting down. */
+  #shuttingDown: readonly SiteId[] = [];
 
   /** Tokens count up from `incarnation`, which is random, so that no other process uses the same ones. */
   constructor(site: SiteId, incarnation: number) {
@@ -78,12 +82,15 @@ export class SyncedSites {
   /** Works out which sites should be synced. Returns true if that has led to a new request. */
   update(
     epoch: Epoch,
-    { source, isSynchronous, isStrict }: DataReply,
+    { source, isSynchronous, isStrict, shuttingDown = [] }: DataReply,
     facts: DataFacts,
     followers: Followers,
   ): boolean {
+    const hasOther = source?.synced.some((site) => !shuttingDown.includes(site) && !followers.isLost(site));
+    this.#shuttingDown = isStrict && !hasOther ? [] : shuttingDown;
     const isAwaited = (site: SiteId): boolean =>
       facts.waitsFor?.includes(site) === true &&
+      !this.#shuttingDown.includes(site) &&
       !followers.isLost(site) &&
       !(isStrict && followers.hasGoneBack(site));
     for (const site of this.#marks.keys()) if (!isAwaited(site)) this.#marks.delete(site);
@@ -117,6 +124,7 @@ export class SyncedSites {
     const { synced } = this.#latest;
     const joining = followers.streaming
       .map(({ site }) => site)
+      .filter((site) => !this.#shuttingDown.includes(site))
       .filter(
         (site) => mayAdd && !synced.includes(site) && (this.#marks.has(site) || followers.isClose(site)),
       );

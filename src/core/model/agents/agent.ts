@@ -16,6 +16,7 @@ import type { FailsafeMember, FailsafeReport, MembershipVersion } from "./failsa
 import type { Gap, GateChange } from "./gap.js";
 import type { LeaseTerms } from "./lease.js";
 import type { DepartureReport, LeaveOrder } from "./leave.js";
+import type { ShutdownStage } from "./shutdown.js";
 
 /** Everything that an agent holds and requests. */
 export interface AgentReport {
@@ -52,6 +53,8 @@ export interface AgentReport {
   readonly canLeave?: boolean;
   /** The groups that have left this host, or have begun to. Absent: none. */
   readonly left?: readonly DepartureReport[];
+  /** Absent: its host is not shutting down. */
+  readonly shutdown?: ShutdownStage;
 }
 
 /** What an agent says of one group. */
@@ -160,6 +163,8 @@ export interface AgentGroupReply {
   readonly recordedGaps?: number;
   /** For the holder in a planned move: hold back new connections. A `drain` order waits this long for the others. */
   readonly requestsMs?: number;
+  /** Only for an agent that reports a shutdown: a switch from or to its site is under way. */
+  readonly isMoving?: boolean;
   /** The agent's part in the group's leave. */
   readonly leave?: LeaveOrder;
 }

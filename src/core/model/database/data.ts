@@ -337,6 +337,8 @@ export interface DataReply {
   readonly expected?: Expected;
   /** An operator's last `rejoin` for the agent's own site. */
   readonly rejoin?: RejoinRequest;
+  /** The sites that are shutting down, so that commits should stop waiting for them. Absent: none. */
+  readonly shuttingDown?: readonly SiteId[];
 }
 
 /** What a switch may have lost. Both 0: nothing. Null: unknown. */

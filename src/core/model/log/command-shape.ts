@@ -101,6 +101,7 @@ const decide = {
   by: text,
   approves: optional(count),
   leavesDownSite: since(9, optional(flag)),
+  isForShutdown: since(15, optional(flag)),
   acceptsLoss: since(11, optional(flag)),
   hostsOff: since(10, optional(list(text))),
 };

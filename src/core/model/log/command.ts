@@ -45,6 +45,7 @@ export interface DecideCommand {
   readonly approves?: LogIndex;
   /** As in the plan. */
   readonly leavesDownSite?: boolean;
+  readonly isForShutdown?: boolean;
   readonly acceptsLoss?: boolean;
   /** As in the command `hosts_off`; absent: none. */
   readonly hostsOff?: readonly string[];

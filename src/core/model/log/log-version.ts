@@ -127,6 +127,8 @@ export const PROMPT_SERVED_VERSION = 15;
 export const INTACT_VERSION = 15;
 /** A move keeps its `outage`, and a group its `formerTtl`. */
 export const OUTAGE_VERSION = 15;
+/** A decision may have `isForShutdown`, and every witness passes on what agents say about a shutdown. */
+export const SHUTDOWN_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -159,6 +159,15 @@ function dataReply(state: GroupState, config: GroupConfig, agent: string): DataR
   };
 }
 
+/** Whether a plan of the group is under way, and the agent's site is one of its ends. */
+export function isMovingFor(state: State, agent: string, group: string): boolean {
+  const current = lookup(state.groups, group);
+  const config = state.config === null ? undefined : findGroup(state.config, group);
+  const plan = current === undefined ? null : runningPlan(current);
+  if (plan === null || config === undefined) return false;
+  return [plan.from, plan.to].some((site) => site !== null && agentsAt(config, site).includes(agent));
+}
+
 /** Whether the ticket is held and the agent is allowed a lease on it. */
 export function mayHold(state: GroupState, config: GroupConfig, agent: string): boolean {
   const { ticket } = state;

@@ -34,9 +34,11 @@ import {
   stopWaitMs,
 } from "../../model/agents/lease.js";
 import { anyGroup, leaveOrderTo } from "../../model/agents/leave.js";
+import { type ShutdownOf, shutdownAt } from "../../model/agents/shutdown.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { type DataReply, mayBeWritable } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
+import { logVersionOf, SHUTDOWN_VERSION } from "../../model/log/log-version.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
 import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -44,6 +46,7 @@ import {
   endingBypass,
   groupsOf,
   hardwareOfHolders,
+  isMovingFor,
   keepingBypass,
   mayHold,
   peersOf,
@@ -119,6 +122,8 @@ export class LeaseGrantor {
   leadingSinceMonoMs: number | null = null;
   /** Every lease of an earlier leader was requested before this. */
   #quietSinceMonoMs = 0;
+  /** An agent that has heard of this entry was running after the election. Null: no round has ended yet. */
+  #ownIndex: LogIndex | null = null;
   #roundCount = 0;
   /** The rounds under way, oldest first. */
   #rounds: readonly Round[] = [];
@@ -145,6 +150,7 @@ export class LeaseGrantor {
   /** Called on losing leadership. Pending requests go unanswered, and the agents retry elsewhere. */
   end(): void {
     this.leadingSinceMonoMs = null;
+    this.#ownIndex = null;
     this.#rounds = [];
     this.#waiting.clear();
     for (const { granted, pending } of this.#agents.values()) {
@@ -163,6 +169,13 @@ export class LeaseGrantor {
   contactOf(agent: string): AgentContact | undefined {
     return this.#agents.get(agent);
   }
+
+  /** A report from an earlier leadership does not count: the host may have come back since. */
+  readonly shutdownOf: ShutdownOf = (agent) => {
+    const { report, arrivedAtMonoMs = 0 } = this.#agents.get(agent) ?? {};
+    const isCurrent = this.leadingSinceMonoMs !== null && arrivedAtMonoMs >= this.leadingSinceMonoMs;
+    return isCurrent && logVersionOf(this.#context.state) >= SHUTDOWN_VERSION ? report?.shutdown : undefined;
+  };
 
   forget(agent: string): void {
     this.#agents.delete(agent);
@@ -262,7 +275,9 @@ export class LeaseGrantor {
   /** A quorum has confirmed this witness's leadership for the round with that name. */
   onReadIndex(name: string, index: LogIndex): void {
     const round = this.#rounds.find((one) => one.name === name);
-    if (round !== undefined) round.index = index;
+    if (round === undefined) return;
+    round.index = index;
+    this.#ownIndex ??= index;
   }
 
   /** Answers confirmed rounds and sends agents any changes. Called after every step of a leader. */
@@ -357,9 +372,20 @@ export class LeaseGrantor {
     record.lastReply = JSON.stringify(body);
     // A reading ages all the time, which is no reason for another reply.
     const groups = body.groups.map((one) =>
-      one.data ? { ...one, data: { ...one.data, ...this.#positionsOf(one.group) } } : one,
+      one.data
+        ? { ...one, data: { ...one.data, ...this.#positionsOf(one.group), ...this.#shuttingDown(one.group) } }
+        : one,
     );
     this.#send({ agent, incarnation, seq, index: this.#context.state.appliedIndex, ...body, groups }, relays);
+  }
+
+  #shuttingDown(id: string): Pick<DataReply, "shuttingDown"> {
+    const { config } = this.#context.state;
+    const group = config === null ? undefined : findGroup(config, id);
+    const shuttingDown = (group?.sites ?? []).flatMap(({ site }) =>
+      group && shutdownAt(group, site, this.shutdownOf, () => true) ? [site] : [],
+    );
+    return shuttingDown.length === 0 ? {} : { shuttingDown };
   }
 
   #send(reply: AgentReply, relays: readonly Relay[]): void {
@@ -383,7 +409,7 @@ export class LeaseGrantor {
 
   #groupReplies(record: AgentRecord): readonly AgentGroupReply[] {
     const { state } = this.#context;
-    const { agent, groups, left = [] } = record.report;
+    const { agent, groups, left = [], shutdown } = record.report;
     const gaps = new Map(groups.flatMap(({ group, gap }) => (gap === undefined ? [] : [[group, gap]])));
     const bypassed = new Set(groups.flatMap(({ group, ungated }) => (ungated ? group : [])));
     const names = groupsOf(
@@ -402,6 +428,7 @@ export class LeaseGrantor {
         ...(bypassed.has(group) ? endingBypass(state, agent, keepingBypass(state, own)) : own),
         ...(recorded && { recordedGaps: recorded.number }),
         ...(leave && { leave }),
+        ...(shutdown && isMovingFor(state, agent, group) && { isMoving: true }),
       };
       const renewed = reply.held === null ? null : (record.granted.get(group) ?? null);
       if (reply.ungated !== true) return { ...reply, renewed };
@@ -493,9 +520,30 @@ export class LeaseGrantor {
     if (lease === undefined) return null;
     // A stop may have failed, and this leader hears of that only from its election on.
     const sinceMonoMs = lease.stopMs === undefined ? this.#quietSinceMonoMs : this.leadingSinceMonoMs;
-    if (running.length > 0 || monoMs < sinceMonoMs + this.waitMs(lease)) return null;
+    const hasShutDown = lease.stopMs !== undefined && this.#hasShutDown(id, lease, running);
+    const waitMs = hasShutDown ? lease.waitMs : this.waitMs(lease);
+    if (running.some((one) => monoMs < one.arrivedAtMonoMs + waitMs)) return null;
+    if (monoMs < sinceMonoMs + waitMs) return null;
     if (mayPromisesRun()) return null;
-    return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
+    const stopped = hasShutDown ? ", and its services were stopped for a shutdown" : "";
+    return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out${stopped}`);
+  }
+
+  /**
+   * Whether every holder has stopped its services for a shutdown, so that they need no grace period. Only a later
+   * process could start them again. It would need a lease, and no earlier leader can grant one to a process that began
+   * after this leader's election.
+   */
+  #hasShutDown(group: string, lease: TicketLease, running: readonly GivenLease[]): boolean {
+    return lease.agents.every((agent) => {
+      const { incarnation, heardIndex = 0 } = this.#agents.get(agent)?.report ?? {};
+      return (
+        this.shutdownOf(agent) === "proceeding" &&
+        this.reportOf(agent, group)?.running !== true &&
+        heardIndex >= (this.#ownIndex ?? Number.POSITIVE_INFINITY) &&
+        running.every((one) => one.agent !== agent || one.incarnation === incarnation)
+      );
+    });
   }
 
   /** The holders that lately said that their services or database may run. Their word outweighs the clock. */

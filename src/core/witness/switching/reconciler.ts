@@ -13,6 +13,7 @@ import { assert } from "../../base/assert.js";
 import type { Term, WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
 import { type DataWatch, evaluateGroup } from "../../health/health.js";
+import type { AgentReport } from "../../model/agents/agent.js";
 import { straysOf } from "../../model/agents/agent-faults.js";
 import { hasUnknownFailsafe, PRIMARY_SILENT } from "../../model/agents/failsafe.js";
 import { allWatched } from "../../model/agents/lease.js";
@@ -64,7 +65,7 @@ type Context = Pick<
 /** The other witness components that the reconciler uses. */
 interface Parts {
   readonly views: Views;
-  readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
+  readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf" | "shutdownOf">;
   readonly gaps: Pick<GapRecords, "ofSwitch">;
   readonly outages: Pick<OutageMeter, "measure">;
   readonly failsafeMembers: Pick<
@@ -163,8 +164,9 @@ export class Reconciler {
   }
 
   /** An agent has reported, and a step may be waiting for that. */
-  onAgentReport(): void {
+  onAgentReport({ shutdown, groups }: AgentReport): void {
     this.#due.touchWaiting();
+    if (shutdown !== undefined) for (const { group } of groups) this.touch(group);
   }
 
   /** A command was applied. One that was not `accepted` has changed nothing, and may be malformed. */
@@ -267,6 +269,7 @@ export class Reconciler {
       openWindows: this.#context.openWindows,
       isSilent: this.#parts.failsafeMembers.isSilent,
       isOverdue: this.#parts.failsafeMembers.isOverdue,
+      shutdownOf: this.#parts.grantor.shutdownOf,
     };
     const input = policyInputOf(state, group.id, present, (member, standing) => {
       const evaluated = this.#verdictsOf(config, member, standing);

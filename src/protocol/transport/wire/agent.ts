@@ -31,6 +31,7 @@ import {
   LEAVE_STAGES,
   type LeaveOrder,
 } from "../../../core/model/agents/leave.js";
+import { SHUTDOWN_STAGES } from "../../../core/model/agents/shutdown.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/status/readiness.js";
 import { AGENT_GROUPS_MAX, FAILSAFE_MEMBERS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
@@ -166,6 +167,7 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
       4 * AGENT_GROUPS_MAX,
     ),
   ),
+  shutdown: optional(oneOf(SHUTDOWN_STAGES)),
 });
 
 const order = message<Order>({
@@ -210,6 +212,7 @@ const groupReply = message<AgentGroupReply>({
   gated: optional(flag),
   recordedGaps: optional(count),
   requestsMs: optional(millis),
+  isMoving: optional(flag),
   leave: optional(
     message<LeaveOrder>({ role: departure.role, stage: oneOf(LEAVE_STAGES), epoch: epochCount }),
   ),

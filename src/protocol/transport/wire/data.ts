@@ -142,4 +142,5 @@ export const dataReply: MessageCodec<DataReply> = message<DataReply>({
     }),
   ),
   rejoin: optional(message<RejoinRequest>({ site, index: indexCount, discard: optional(text) })),
+  shuttingDown: missingIfEmpty(sites),
 });

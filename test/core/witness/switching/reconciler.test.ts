@@ -67,7 +67,12 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
     restarts: { isRestarting: () => false },
     gaps: { ofSwitch: () => undefined },
     outages: { measure: () => undefined },
-    grantor: { evaluate: () => NO_AGENTS, asking: () => [], reportOf: () => null },
+    grantor: {
+      evaluate: () => NO_AGENTS,
+      asking: () => [],
+      reportOf: () => null,
+      shutdownOf: () => undefined,
+    },
     failsafeMembers: {
       running: () => [],
       hasStray: () => false,

@@ -5,7 +5,7 @@
  * `LAB_LOGS` names a folder in which the logs stay.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, type SpawnOptions } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -159,15 +159,22 @@ export class Lab {
 
   /** Starts the customer of another group, which logs to NAME.log. `url`: as in visitor.ts. */
   addCustomer(name: string, url: string): Customer {
+    const log = join(this.directory, `${name}.log`);
+    this.#spawn(this.addClientMachine().number, "visitor", [log, url, String(this.#everyMs)]);
+    return new Customer(log, name, () => this.#witnesses());
+  }
+
+  /** A machine outside all sites, for a test's own programs. */
+  addClientMachine() {
     const number = ROUTER + NAMES.length + ++this.#customers;
     const [own, router] = [`10.9.${number}.1`, `10.9.${number}.254`];
     const peer = `peer eth0 netns ${this.#net.namespace(number)}`;
     const ip = (at: number, input: string): unknown => this.#net.run(at, "ip", ["-batch", "-"], { input });
     ip(ROUTER, `link add c${number} up type veth ${peer}\naddr add ${router}/24 dev c${number}\n`);
     ip(number, `addr add ${own}/24 dev eth0\nlink set eth0 up\nroute add default via ${router}\n`);
-    const log = join(this.directory, `${name}.log`);
-    this.#spawn(number, "visitor", [log, url, String(this.#everyMs)]);
-    return new Customer(log, name, () => this.#witnesses());
+    const spawnClient = (command: string, args: readonly string[], options: SpawnOptions = {}) =>
+      this.#net.spawn(number, command, args, options);
+    return { number, address: own, spawnClient };
   }
 
   /** Those of this build that have been started, and are not cut off. */

@@ -16,7 +16,7 @@ export class Load {
   readonly requests: Request[] = [];
   readonly #child: ChildProcess;
 
-  constructor(network: TicketsNetwork, options: LoadOptions) {
+  constructor(network: Pick<TicketsNetwork, "spawnClient">, options: LoadOptions) {
     this.#child = network.spawnClient(process.execPath, [CLIENTS, JSON.stringify(options)], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
