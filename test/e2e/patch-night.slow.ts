@@ -70,17 +70,17 @@ async function setUp(lab: Lab, loss: string, webhook: string) {
     for (const [at, host] of hosts.entries()) await type(host, await invitationOf(terminal, at)).succeeds();
     await terminal.succeeds();
   };
-  const here = `--cluster shop --site none --host ${MACHINES.c[0]}`;
+  const here = `--cluster db --site none --host ${MACHINES.c[0]}`;
   await type(
     c,
-    `pointsman init ${VIP}/24 --check :${WEB_PORT}/ ${ADDRESSES} --units worker ${here}`,
+    `pointsman init ${DB_ADDRESS}/24 --check 5432 ${ADDRESSES} --loss ${loss} ${here}`,
   ).succeeds();
   for (const what of ["witness", "agent"]) {
     await invite(`pointsman invite ${what} --site a`, a);
     await invite(`pointsman invite ${what} --site b`, b);
   }
   await type(c, `pointsman notify add webhook ${webhook}`).succeeds();
-  await invite(`pointsman add ${DB_ADDRESS}/24 --check 5432 ${ADDRESSES} --loss ${loss} --name db`, a, b);
+  await invite(`pointsman add ${VIP}/24 --check :${WEB_PORT}/ ${ADDRESSES} --units worker --name shop`, a, b);
   for (const group of GROUPS) await type(c, `pointsman enable ${group}`).succeeds();
 }
 

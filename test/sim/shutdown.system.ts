@@ -243,8 +243,6 @@ scenario("the shutdown does not wait beyond its limit for a slow move", (seed) =
 
 scenario("a failover does not wait out the grace period of services that a shutdown has stopped", (seed) => {
   const scene = begin(seed, { stopMs: STOP_MS });
-  // A standby's agent that has only just started cannot rule out that it has promised.
-  scene.world.run(STOP_MS);
   scene.hold();
   shutDown(scene, ["a-1"]);
   scene.resume();
@@ -271,4 +269,40 @@ scenario("it does wait for those of a later process", (seed) => {
   scene.resume();
   for (const deliver of kept.slice(-3)) deliver();
   scene.movesTo("b", "shop", 2 * STOP_MS);
+});
+
+scenario("nor does a late report count after this leader has heard a later process", (seed) => {
+  const scene = begin(seed, { stopMs: STOP_MS });
+  scene.hold();
+  const kept: (() => void)[] = [];
+  let stopKeeping = () => {};
+  scene.host("a-1").shutDown(() => {
+    stopKeeping = scene.intercept(({ kind, agent }, deliver) => {
+      if (kind === "report" && agent === "a-1") kept.push(deliver);
+      return kind === "report" && agent === "a-1";
+    });
+  });
+  scene.until("a is off", () => !scene.host("a-1").isPowered);
+  scene.world.run(100);
+  stopKeeping();
+  scene.host("a-1").start();
+  scene.until("the services run again", () => scene.host("a-1").services.get("shop")?.isUp === true);
+  scene.host("a-1").freeze();
+  scene.world.run(100);
+  for (const deliver of kept) deliver();
+  scene.resume();
+  scene.movesTo("b", "shop", 2 * STOP_MS);
+});
+
+scenario("after a cancelled shutdown, the next process starts no services without a leader", (seed) => {
+  const scene = begin(seed, { stopMs: STOP_MS });
+  const isUp = () => scene.host("a-1").services.get("shop")?.isUp === true;
+  scene.hold();
+  scene.host("a-1").shutDown();
+  scene.until("the services stop", () => !isUp());
+  scene.apart("a-1");
+  scene.reload("a-1");
+  scene.resume();
+  scene.movesTo("b", "shop", 2 * STOP_MS);
+  if (isUp()) throw new Violation("S1 OneSiteRuns", "the services run at a again");
 });

@@ -605,6 +605,8 @@ export class Agent {
     const failsafe = this.#exchange.reports(this.#terms, this.#monoMs);
     const left = this.#leaving.reports;
     const { stage: shutdown } = this.#shutdown;
+    // V6 takes the index as proof that a leader has answered this very process, so an inherited one is left out.
+    const isUnanswered = shutdown === "proceeding" && this.#repliedAtMonoMs === Number.NEGATIVE_INFINITY;
     const report: AgentReport = {
       agent,
       incarnation,
@@ -616,7 +618,7 @@ export class Agent {
       ...(failsafe.length === 0 ? {} : { failsafe }),
       ...(address === undefined ? {} : { address }),
       ...(host === undefined ? {} : { host }),
-      heardIndex: this.#heardIndex,
+      ...(!isUnanswered && { heardIndex: this.#heardIndex }),
       clockMs: this.#context.clock.nowMs,
       canLeave: true,
       ...(left.length > 0 && { left }),
@@ -702,10 +704,12 @@ export class Agent {
     // The witnesses count the successor's silence from here.
     this.#report();
     this.#isHalted = true;
+    // The leader may rely on the services staying stopped, so a successor has to ask it first.
+    const unconfirmed = this.#shutdown.stage === "proceeding" && { isConfirmed: false };
     const groups = this.#groups.map(({ id, reply, promises, gaps }) => ({
       group: id,
       reply: reply === null ? null : forHandover(reply),
-      promises: promises.note(monoMs),
+      promises: { ...promises.note(monoMs), ...unconfirmed },
       ...gaps.note(this.#groups.length),
     }));
     const clock = groups.some(({ gaps }) => gaps !== undefined) && { clockMs: this.#context.clock.nowMs };

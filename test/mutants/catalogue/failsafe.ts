@@ -178,7 +178,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: the fence ignores failsafe memberships",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [witness("leases/lease-grantor", "if (mayPromisesRun())", "if (false)")],
+    edits: [witness("leases/lease-grantor", "if (mayPromisesRun(hasShutDown))", "if (false)")],
   },
   {
     id: "S19",

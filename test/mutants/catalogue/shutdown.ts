@@ -77,6 +77,18 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "those of a later process",
     witness("leases/lease-grantor", "heardIndex >= (this.#ownIndex ?? Number.POSITIVE_INFINITY)", "true"),
   ],
+  [
+    "a late report of a shutdown counts although a later process has been heard",
+    "S1 FencedIsStopped",
+    "has heard a later process",
+    witness("leases/lease-grantor", "[...(record?.seqs.keys() ?? [])].at(-1) === incarnation", "true"),
+  ],
+  [
+    "after a cancelled shutdown, the successor starts services on promises",
+    "S1 FencedIsStopped",
+    "a cancelled shutdown",
+    agent("agent", "{ isConfirmed: false }", "{}"),
+  ],
 ];
 
 export const SHUTDOWN: readonly Mutant[] = BUGS.map(([what, breaks, name, edit], at) => ({

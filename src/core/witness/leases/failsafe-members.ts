@@ -86,8 +86,8 @@ export class FailsafeMembers {
     return this.#contacts.contactOf(agent)?.report;
   }
 
-  /** The former failsafe memberships of the group that may still be in use. */
-  running(state: GroupState): readonly FormerFailsafe[] {
+  /** The former failsafe memberships of the group that may still be in use. `hasShutDown`: see `EndEvidence`. */
+  running(state: GroupState, hasShutDown = false): readonly FormerFailsafe[] {
     const { former } = failsafeOf(state);
     if (former.length === 0) return former;
     const { config } = this.#context.state;
@@ -98,6 +98,7 @@ export class FailsafeMembers {
       leadingSinceMonoMs: this.#contacts.leadingSinceMonoMs ?? this.#context.awakeMs,
       waitMs: grantorWaitMs(this.#contacts.terms),
       maxClockDrift: this.#contacts.terms.maxClockDrift,
+      hasShutDown,
     };
     const coming = this.#comingGroup(state);
     const waitMs = grantorWaitMs(leaseTerms(this.#context.options.config.timings));

@@ -36,6 +36,8 @@ export interface EndEvidence {
   /** The grantor's wait for a lease under the current configuration. */
   readonly waitMs: number;
   readonly maxClockDrift: number;
+  /** The ticket's holders have stopped their services for good (V6). */
+  readonly hasShutDown?: boolean;
 }
 
 const byGroup = memoize((report: AgentReport) => new Map(report.failsafe?.map((one) => [one.group, one])));
@@ -49,7 +51,7 @@ export function hasEnded(
   membership: FormerFailsafe,
   state: GroupState,
   config: GroupConfig | undefined,
-  { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift }: EndEvidence,
+  { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift, hasShutDown }: EndEvidence,
 ): boolean {
   const { lease } = state.ticket;
   const leaseMs =
@@ -74,6 +76,7 @@ export function hasEnded(
     hasLeftovers(agent) === true && monoMs < (contactOf(agent)?.arrivedAtMonoMs ?? 0) + leaseMs + stoppingMs;
   const isQuietOrOff = (agent: string): boolean =>
     membership.off?.includes(agent) === true || isQuiet(agent) || (stopMs > 0 && isIdle(agent));
+  if (hasShutDown && membership.members?.some((agent) => isQuietFor(agent, leaseMs))) return true;
   if (membership.members !== null)
     return membership.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
   if (config === undefined) return false;

@@ -456,13 +456,13 @@ export class LeaseGrantor {
 
   /**
    * The agents' progress on their part of the running plan, as far as this leader knows. `mayPromisesRun`: whether a
-   * former failsafe membership may still be in use.
+   * former failsafe membership may still be in use, given that the holders have shut down or not.
    */
   evaluate(
     group: GroupConfig,
     state: GroupState,
     plan: Plan,
-    mayPromisesRun: () => boolean,
+    mayPromisesRun: (hasShutDown?: boolean) => boolean,
     data?: Pick<DataWatch, "awaited">,
   ): AgentProgress {
     return {
@@ -479,7 +479,7 @@ export class LeaseGrantor {
     group: GroupConfig,
     state: GroupState,
     plan: Plan,
-    mayPromisesRun: () => boolean,
+    mayPromisesRun: (hasShutDown?: boolean) => boolean,
   ): StepOutcome | null {
     const { id, ticket } = state;
     const monoMs = this.#context.awakeMs;
@@ -520,28 +520,29 @@ export class LeaseGrantor {
     if (lease === undefined) return null;
     // A stop may have failed, and this leader hears of that only from its election on.
     const sinceMonoMs = lease.stopMs === undefined ? this.#quietSinceMonoMs : this.leadingSinceMonoMs;
-    const hasShutDown = lease.stopMs !== undefined && this.#hasShutDown(id, lease, running);
+    const hasShutDown = lease.stopMs !== undefined && this.#hasShutDown(id, lease);
     const waitMs = hasShutDown ? lease.waitMs : this.waitMs(lease);
     if (running.some((one) => monoMs < one.arrivedAtMonoMs + waitMs)) return null;
     if (monoMs < sinceMonoMs + waitMs) return null;
-    if (mayPromisesRun()) return null;
+    if (mayPromisesRun(hasShutDown)) return null;
     const stopped = hasShutDown ? ", and its services were stopped for a shutdown" : "";
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out${stopped}`);
   }
 
   /**
    * Whether every holder has stopped its services for a shutdown, so that they need no grace period. Only a later
-   * process could start them again. It would need a lease, and no earlier leader can grant one to a process that began
-   * after this leader's election.
+   * process could start them again, and only after a leader's grant. This leader has heard of none, and no earlier one
+   * can grant a lease to a process that began after this leader's election.
    */
-  #hasShutDown(group: string, lease: TicketLease, running: readonly GivenLease[]): boolean {
+  #hasShutDown(group: string, lease: TicketLease): boolean {
     return lease.agents.every((agent) => {
-      const { incarnation, heardIndex = 0 } = this.#agents.get(agent)?.report ?? {};
+      const record = this.#agents.get(agent);
+      const { incarnation, heardIndex = 0 } = record?.report ?? {};
       return (
         this.shutdownOf(agent) === "proceeding" &&
         this.reportOf(agent, group)?.running !== true &&
         heardIndex >= (this.#ownIndex ?? Number.POSITIVE_INFINITY) &&
-        running.every((one) => one.agent !== agent || one.incarnation === incarnation)
+        [...(record?.seqs.keys() ?? [])].at(-1) === incarnation
       );
     });
   }

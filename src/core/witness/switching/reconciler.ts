@@ -448,7 +448,7 @@ export class Reconciler {
       group,
       input.state,
       plan,
-      () => failsafeMembers.running(input.state).length > 0,
+      (hasShutDown) => failsafeMembers.running(input.state, hasShutDown).length > 0,
       data,
     );
     const agents = {
