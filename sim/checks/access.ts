@@ -40,7 +40,10 @@ export function watchAccess(world: World, clients: Clients): () => void {
 function checkInvitations({ asked }: Clients): void {
   const last = new Map<string, Invitation>();
   const accepted = asked.filter((one) => Number.isFinite(acceptedAt(one)));
-  for (const { request } of accepted.sort((a, b) => acceptedAt(a) - acceptedAt(b))) {
+  // The answers do not show the order of requests that share a log entry.
+  const rank = ({ request }: AskedRequest): number =>
+    request.kind === "access_invite" ? ["open", "used", "joined"].indexOf(request.stage) : 0;
+  for (const { request } of accepted.sort((a, b) => acceptedAt(a) - acceptedAt(b) || rank(a) - rank(b))) {
     if (request.kind !== "access_invite") continue;
     const before = last.get(request.id);
     if (before?.stage === "joined" || (before?.stage === "used" && before.key !== request.key))

@@ -186,8 +186,9 @@ scene("services never run at both sites when the primary falls silent", LEASE_MS
     (host) => host.run("rm /run/deaf; systemctl start pointsman-agent"),
   );
   await sites.moves(
-    "it reboots, and another service is slow to stop",
+    "it reboots without waiting for its agent, and another service is slow to stop",
     async (host) => {
+      await host.run("systemctl stop 'pointsman-shutdown-*'");
       await host.run("systemctl add-wants multi-user.target worker.service");
       await host.run(`systemd-run -p 'ExecStop=/bin/sleep ${(2 * STOP_MS) / 1000}' sleep infinity`);
       await host.shutDown();
@@ -255,6 +256,67 @@ scene("services stay at a healthy primary", LEASE_MS.long, async (sites, t) => {
     await on.systemd(sites.primary).boot();
     await on.served(sites.primary);
     assert.equal(sites.overlaps, 0);
+  });
+});
+
+scene("a shutdown moves the services first if it can, and always ends", LEASE_MS.usual, async (sites, t) => {
+  const { on } = sites;
+  const lastPlan = async () =>
+    (await on.report("the plan is done", ({ group }) => group.plan?.status === "done")).group.plan;
+  const shutDown = async (host: Systemd) => {
+    await until("its unit runs", () => host.run("systemctl is-active 'pointsman-shutdown-*'"));
+    // As after an upgrade of packages, systemd reads the unit back from its file.
+    await host.run("systemctl daemon-reload");
+    await host.shutDown();
+  };
+  await sites.moves("the primary shuts down", shutDown, async (host) => {
+    assert.equal((await lastPlan())?.kind, "switchover");
+    await host.boot();
+  });
+  await sites.moves(
+    "it shuts down under a hold, which ends afterwards",
+    async (host) => {
+      await sites.type("hold", GROUP, "--reason", "test");
+      await shutDown(host);
+      await sites.type("resume", GROUP);
+    },
+    async (host) => {
+      const fence = (await lastPlan())?.steps.find(({ step }) => step === "fence");
+      assert.match(fence?.outcome?.message ?? "", /its services were stopped for a shutdown/);
+      await host.boot();
+    },
+  );
+  await sites.moves(
+    "it shuts down without a leader",
+    async (host) => {
+      await Promise.all(PLACES.map((place) => on.witness(place).powerOff()));
+      await shutDown(host);
+      await Promise.all(PLACES.map((place) => on.witness(place).start()));
+    },
+    (host) => host.boot(),
+  );
+  await act(t, "its shutdown is cancelled, under a hold", async () => {
+    const host = on.systemd(sites.primary);
+    await sites.type("hold", GROUP, "--reason", "test");
+    await host.addUnits({
+      "slow.service":
+        "[Unit]\nAfter=pointsman-agent.service\nBefore=multi-user.target\n[Service]\nExecStart=sleep infinity\nExecStop=sleep 20",
+    });
+    await host.run("systemctl start slow; systemctl start --no-block off.target");
+    await until("the services have stopped", () => !host.isMounted(DISK));
+    await host.run("systemctl cancel");
+    await until("the services run again", () => host.hasProcesses("web.service"));
+    await on.served(sites.primary);
+    await sites.type("resume", GROUP);
+    await sites.settled();
+  });
+  await act(t, "both hosts shut down at once, and the primary returns", async () => {
+    const hosts = [on.systemd(sites.primary), on.systemd(sites.standby)];
+    await Promise.all(hosts.map(shutDown));
+    await Promise.all(hosts.map((host) => host.boot()));
+    await until("a site serves", () => hosts.some((host) => host.hasProcesses("web.service")));
+    sites.primary = (await on.ready()).group.ticket.site as HostName;
+    await sites.settled();
   });
 });
 

@@ -16,10 +16,14 @@ import { hasSystemd, systemctl } from "./systemctl.js";
 import { tryTool } from "./tools.js";
 import { WaitingStops } from "./waiting-stops.js";
 
-/** `$0` holds the agent's pid, and `$0.asked` is the request. */
-const SCRIPT = `[ "$(systemctl is-system-running)" = stopping ] && read -r pid < "$0" || exit 0
-: > "$0.asked"
-while [ -e "$0.asked" ] && [ -e "/proc/$pid" ]; do sleep 0.1; done`.replaceAll("\n", "; ");
+/**
+ * `$1` holds the agent's pid, and `$1.asked` is the request. It is a file, because `systemctl daemon-reload` garbles
+ * the shell syntax in a transient unit's commands.
+ */
+const SCRIPT = `[ "$(systemctl is-system-running)" = stopping ] && read -r pid < "$1" || exit 0
+: > "$1.asked"
+while [ -e "$1.asked" ] && [ -e "/proc/$pid" ]; do sleep 0.1; done
+`;
 /** Unit: ms. */
 const POLL_MS = { request: 200, stops: 50, cancellation: 5_000, install: 5_000 } as const;
 /** For the agent to notice the request, and to send its last report. Unit: ms. */
@@ -60,7 +64,7 @@ export class ShutdownDelay {
       ...["Type=oneshot", "RemainAfterExit=yes", "IgnoreOnIsolate=yes"],
       ...first.map((unit) => `After=${unit}`),
       `TimeoutStopSec=${SHUTDOWN_WAIT_MS + stopMs + MARGIN_MS}ms`,
-      `ExecStop=/bin/sh -c '${SCRIPT.replaceAll("$", "$$$$")}' ${this.#pidFile}`,
+      `ExecStop=/bin/sh ${this.#pidFile}.sh ${this.#pidFile}`,
     ];
   }
 
@@ -70,6 +74,7 @@ export class ShutdownDelay {
     try {
       mkdirSync(LEASE_DIRECTORY, { recursive: true, mode: 0o755 });
       rmSync(this.#request, { force: true });
+      writeFileSync(`${this.#pidFile}.sh`, SCRIPT, { mode: 0o600 });
       writeFileSync(this.#pidFile, `${process.pid}\n`);
     } catch (error) {
       this.#fail(`cannot write ${this.#pidFile} (${(error as NodeJS.ErrnoException).code})`);

@@ -18,7 +18,8 @@ export function unitsStoppedBy([program = "", ...args]: readonly string[]): read
 }
 
 export class WaitingStops {
-  readonly #hurried = new Set<string>();
+  /** The commands that were repeated, and all that is older than the shutdown: a host may have thousands. */
+  readonly #done = new Set<string>();
   #isLooking = false;
 
   /** Never rejects. */
@@ -26,7 +27,8 @@ export class WaitingStops {
     if (this.#isLooking) return;
     this.#isLooking = true;
     const names = await readdir("/proc").catch(() => []);
-    const pids = names.filter((name) => /^\d+$/.test(name) && !this.#hurried.has(name));
+    const pids = names.filter((name) => /^\d+$/.test(name) && !this.#done.has(name));
+    if (this.#done.size === 0) for (const pid of pids) this.#done.add(pid);
     // A process may end at any moment.
     await Promise.all(pids.map((pid) => this.#look(pid).catch(() => undefined)));
     this.#isLooking = false;
@@ -38,7 +40,7 @@ export class WaitingStops {
     if ((await stat(`/proc/${pid}`)).uid !== 0) return;
     const units = unitsStoppedBy((await readFile(`/proc/${pid}/cmdline`, "utf8")).split("\0"));
     if (units.length === 0) return;
-    this.#hurried.add(pid);
+    this.#done.add(pid);
     void stopInTurn(units);
   }
 }

@@ -20,7 +20,7 @@ printf '127.0.0.1 localhost\\n127.0.1.1 ${name}\\n' > etc/hosts
 for unit in systemd-journald.service systemd-journald.socket dbus.service dbus.socket nginx.service \\
   network-pre.target network.target network-online.target; do cp /lib/systemd/system/$unit ../units; done
 cd ../units
-printf '[Service]\\nExecStart=journalctl -f -n all -o short-precise\\nStandardOutput=append:/var/log/units\\n' > log.service
+printf '[Unit]\\nDefaultDependencies=no\\nAfter=systemd-journald.service\\n[Service]\\nExecStart=journalctl -f -n all -o short-precise\\nStandardOutput=append:/var/log/units\\n' > log.service
 printf '[Unit]\\nWants=systemd-journald.service dbus.service log.service\\n' >> basic.target`;
 
 export class Machine extends Systemd {
