@@ -7,7 +7,7 @@ import { describeLeave } from "../model/agents/leave.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
-import { type PolicyInput, shutdownOfSite, verdictOn, whyExcluded } from "./candidates.js";
+import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";
 import { allEvidence, stay, switchTo } from "./decisions.js";
 import { degrading } from "./degraded.js";
 import { names } from "./evidence-text.js";
@@ -58,7 +58,7 @@ export function policyStatus(input: PolicyInput): PolicyStatus {
   };
 }
 
-/** Whether `decide` returns the same result until the group or a verdict changes, regardless of time and views. */
+/** Whether `decide` returns the same result until the group, a verdict or a shutdown changes, whatever the time. */
 export function isAtRest(input: PolicyInput): boolean {
   const { group, state } = input;
   const { status, site } = state.ticket;
@@ -68,7 +68,6 @@ export function isAtRest(input: PolicyInput): boolean {
   const mayReturn = (one: SiteId): boolean => isUp(one) && whyExcluded(input, one) === null;
   if (input.partners?.every(isAtRest) === false) return false;
   if (degrading(input, site).length > 0) return false;
-  if (group.sites.some((one) => isUp(one.site) && shutdownOfSite(input, one.site))) return false;
   return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn));
 }
 

@@ -613,8 +613,12 @@ export class Witness {
 
   /** An agent's report, received directly (`from` is null) or relayed by another witness. */
   #onAgentReport(from: WitnessId | null, report: AgentReport, arrivedAtMonoMs?: number): void {
+    const { shutdownOf } = this.#agents.grantor;
+    const { reconciler } = this.#leader;
+    const stage = shutdownOf(report.agent);
     if (!this.#agents.onReport(from, report, arrivedAtMonoMs)) return;
     this.#leader.onChange();
-    this.#leader.reconciler.onAgentReport(report);
+    reconciler.onAgentReport();
+    if (shutdownOf(report.agent) !== stage) for (const { group } of report.groups) reconciler.touch(group);
   }
 }

@@ -13,7 +13,6 @@ import { assert } from "../../base/assert.js";
 import type { Term, WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
 import { type DataWatch, evaluateGroup } from "../../health/health.js";
-import type { AgentReport } from "../../model/agents/agent.js";
 import { straysOf } from "../../model/agents/agent-faults.js";
 import { hasUnknownFailsafe, PRIMARY_SILENT } from "../../model/agents/failsafe.js";
 import { allWatched } from "../../model/agents/lease.js";
@@ -164,9 +163,8 @@ export class Reconciler {
   }
 
   /** An agent has reported, and a step may be waiting for that. */
-  onAgentReport({ shutdown, groups }: AgentReport): void {
+  onAgentReport(): void {
     this.#due.touchWaiting();
-    if (shutdown !== undefined) for (const { group } of groups) this.touch(group);
   }
 
   /** A command was applied. One that was not `accepted` has changed nothing, and may be malformed. */
