@@ -8,6 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /** How often a successor looks whether the name is free. Unit: ms. */
 const POLL_MS = 2;
+/** The size of `sun_path`. */
+const PATH_BYTES = 108;
 
 /** The process that has claimed a name. */
 export interface NameHolder {
@@ -58,12 +60,16 @@ export function isClaimed(name: string): boolean {
 
 /** As the links in /proc/PID/fd name them. */
 function socketsOf(name: string): ReadonlySet<string> {
+  return socketsAt(pathOf(name), paddedPathOf(name));
+}
+
+function socketsAt(...paths: readonly string[]): ReadonlySet<string> {
+  const shown = paths.map((path) => path.replaceAll("\0", "@"));
   return new Set(
     attempt(() => readFileSync("/proc/net/unix", "utf8"), "")
       .split("\n")
       .map((line) => line.trim().split(/\s+/))
-      // Zero bytes are shown as @, and some versions of Node pad the name with them.
-      .filter(([, , , , , , , path]) => path?.replace(/@+$/, "") === `@${pathOf(name).slice(1)}`)
+      .filter(([, , , , , , , path = ""]) => shown.includes(path))
       .map(([, , , , , , inode]) => `socket:[${inode}]`),
   );
 }
@@ -72,14 +78,36 @@ function pathOf(name: string): string {
   return `\0pointsman-agent/${name}`.slice(0, 100);
 }
 
-function tryName(name: string): Promise<(() => void) | null> {
+function paddedPathOf(name: string): string {
+  return pathOf(name).padEnd(PATH_BYTES, "\0");
+}
+
+/**
+ * Node.js 20 pads a socket's name and later versions do not, which to the kernel makes two names. Releases up to 0.4.0
+ * claim only the one that their Node.js makes, so this claims both.
+ */
+async function tryName(name: string): Promise<(() => void) | null> {
+  const releasePadded = await tryPath(paddedPathOf(name));
+  if (releasePadded === null) return null;
+  const releasePlain = await tryPath(pathOf(name));
+  const release = (): void => {
+    releasePlain?.();
+    releasePadded();
+  };
+  // On Node.js 20 the second claim collides with the first, so only the kernel's list can tell.
+  if (releasePlain !== null || socketsAt(pathOf(name)).size === 0) return release;
+  release();
+  return null;
+}
+
+function tryPath(path: string): Promise<(() => void) | null> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
     server.unref();
     server.once("error", ({ code }: NodeJS.ErrnoException) =>
       resolve(code === "EADDRINUSE" ? null : () => undefined),
     );
-    server.listen({ path: pathOf(name) }, () => resolve(() => server.close()));
+    server.listen({ path }, () => resolve(() => server.close()));
   });
 }
 
