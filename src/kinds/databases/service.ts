@@ -28,6 +28,9 @@ export function firstErrors(log: string): string | null {
   return lines && oneLine(lines.slice(0, 2).join(" "), 300);
 }
 
+/** The longest wait for a job of systemd that somebody else has ordered. Unit: ms. */
+const JOB_MS = 5000;
+
 export class Service extends DataDirectory {
   readonly product: Product;
   readonly #config: ServiceConfig;
@@ -59,6 +62,22 @@ export class Service extends DataDirectory {
 
   async isRunning(): Promise<boolean> {
     return (await this.pids()).length > 0;
+  }
+
+  /**
+   * The same, but waits if the server is between the stop and the start of somebody's `systemctl restart`. Taking it
+   * for dead would end in a stop of the unit, which cancels that restart, or in a second restart.
+   */
+  async isRunningAfterJob(signal: AbortSignal): Promise<boolean> {
+    const { unit } = this.#config;
+    if (await this.isRunning()) return true;
+    if (unit === null) return false;
+    await this.#unitStopped;
+    const show = ["systemctl", "show", "--property=Job", "--", unit];
+    const hasJob = async (): Promise<boolean> =>
+      /^Job=[1-9]/m.test(await run("systemctl", show, { signal, timeoutMs: JOB_MS }).catch(() => ""));
+    await poll(async () => !(await hasJob()) || this.isRunning(), signal, JOB_MS);
+    return this.isRunning();
   }
 
   /** Starts the unit, or else `command`, which must fork the server. It may not answer yet. */

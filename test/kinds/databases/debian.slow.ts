@@ -106,5 +106,14 @@ for (const kind of ["redis", "mariadb"] as const) {
       await a.does(PROMOTE, SYNC, VERIFY);
       await rejoin(b, a);
     });
+    await act(t, "a reloaded agent lets an operator's restart finish", async () => {
+      await a.addUnits({
+        [`${keys.unit}.service.d/slow.conf`]:
+          "[Service]\nExecStartPre=+/bin/sh -c 'echo x >> /run/starts; sleep 2'",
+      });
+      await a.run(`systemctl restart --no-block ${keys.unit}; until [ -e /run/starts ]; do sleep 0.1; done`);
+      await a.does(RESUME, SYNC, VERIFY);
+      assert.equal(await a.run("cat /run/starts"), "x");
+    });
   });
 }

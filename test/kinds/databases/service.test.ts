@@ -1,6 +1,6 @@
 /** The start of a server through its unit, with stand-ins for systemd's programs. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Service } from "../../../src/kinds/databases/service.js";
@@ -25,4 +25,27 @@ test("a unit that does not start is reported with the server's first errors, if 
   await assert.rejects(launch(), {
     message: "MariaDB did not start: [ERROR] unknown variable x [ERROR] Aborting",
   });
+});
+
+test("a server between the stop and the start of somebody's restart is not taken for dead", async (t) => {
+  const bin = scratchDirectory(t, "unit");
+  const path = process.env["PATH"];
+  process.env["PATH"] = `${bin}:${path}`;
+  t.after(() => {
+    process.env["PATH"] = path;
+  });
+  // The server is a file, which appears at the second look at the job.
+  const script = `cd ${bin}; [ -e job ] || exec echo Job=; [ ! -e asked ] || : > server; : > asked; echo Job=7`;
+  writeFileSync(join(bin, "systemctl"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  class Restarted extends Service {
+    override async isRunning(): Promise<boolean> {
+      return existsSync(join(bin, "server"));
+    }
+  }
+  const product = { name: "Redis", owner: "redis", processes: "redis-server" };
+  const service = new Restarted(product, { data: bin, unit: "redis", bin: null });
+  const { signal } = new AbortController();
+  assert.equal(await service.isRunningAfterJob(signal), false);
+  writeFileSync(join(bin, "job"), "");
+  assert.equal(await service.isRunningAfterJob(signal), true);
 });

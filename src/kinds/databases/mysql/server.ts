@@ -273,7 +273,7 @@ export class Server extends Service {
 
   /** Waits for an answer for as long as the process lives: crash recovery has no limit. */
   async boot(signal: AbortSignal): Promise<State> {
-    const isNew = !(await this.isRunning());
+    const isNew = !(await this.isRunningAfterJob(signal));
     let loggedErrors = async (): Promise<string | null> => null;
     if (isNew) {
       await this.seal();
@@ -289,7 +289,7 @@ export class Server extends Service {
     }
     const waitOrFail = async (error: Error): Promise<false> => {
       if (isRefusal(error) || "retriable" in error) throw error;
-      if (await this.isRunning()) return false;
+      if (await (isNew ? this.isRunning() : this.isRunningAfterJob(signal))) return false;
       const why = (await loggedErrors()) ?? "see its error log";
       throw new DatabaseError(`${this.dialect.name} does not start: ${why}`);
     };

@@ -99,7 +99,7 @@ export class Daemon extends Service {
 
   /** Patroni may not answer yet when this resolves. It adopts a server that is already running. */
   async start(signal: AbortSignal): Promise<void> {
-    if (await this.isRunning()) return;
+    if (await this.isRunningAfterJob(signal)) return;
     const script = 'umask 077; exec setsid -f "$0" "$1" </dev/null >>"$2" 2>&1';
     await this.launch(
       async () => ["sh", "-c", script, await this.program("patroni"), this.#config.config, this.log],

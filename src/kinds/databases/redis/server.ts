@@ -157,7 +157,7 @@ export class Server extends Service {
   async #load(signal: AbortSignal): Promise<Session> {
     const { kind, config } = this.config;
     if (!(await this.listens(signal))) {
-      if (!(await this.isRunning())) {
+      if (!(await this.isRunningAfterJob(signal))) {
         await writeSeal(config, STANDBY);
         await this.launch(
           async () => [await this.program(`${kind}-server`), config, "--daemonize", "yes"],
