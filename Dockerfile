@@ -1,6 +1,7 @@
 # One image for witnesses and agents: `docker build --tag pointsman .`
 # examples/docker/README.md and docs/guides/kubernetes.md say how to run it.
 
+# Debian 12 on purpose: the sets that Debian 13's nft makes would crash the nft of an older host, and so its firewall.
 ARG NODE_IMAGE=node:24-bookworm-slim
 
 FROM $NODE_IMAGE AS build

@@ -1,6 +1,6 @@
 /** What nftables can do on this host, detected with a transaction that undoes its own changes. */
 import type { GroupResources } from "../../config/host-config.js";
-import { isTimeout, retryLost } from "../../io/exec/kept-process.js";
+import { isCrash, isTimeout, retryLost } from "../../io/exec/kept-process.js";
 import { isNotInPath } from "../../io/exec/search-path.js";
 import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
@@ -35,10 +35,17 @@ function trial(family: string, hook: string, rule: string): string {
  */
 export function askNft(shell: NftShell, line: string, tries?: number): Promise<string> {
   return retryLost(() => shell.ask(line), tries).catch((error: Error) => {
+    if (isCrash(error)) throw crashedNft(error);
     if (!isTimeout(error)) throw refusedHost(error.message);
     const message = `${error.message}: is this host overloaded? To see whether nft hangs, run \`nft list tables\``;
     throw new HostError("hands_no_nft", message, error);
   });
+}
+
+/** `nft` reads the sets of all tables, and older versions crash on those that 1.1.2 or later has made. */
+export function crashedNft(cause: Error): HostError {
+  const message = `${cause.message}, as it does on sets that a newer nft has made: give the agent the same version of nft as the other programs on this network. In a container with the host's network, build the image with a NODE_IMAGE like the host's system, or install the agent on the host`;
+  return new HostError("hands_no_nft", message, cause);
 }
 
 /** Rejects with `hands_no_nft` when nftables cannot be used at all. */

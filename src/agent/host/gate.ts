@@ -21,11 +21,11 @@ import { randomInt } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
-import { isTimeout, retryLost } from "../../io/exec/kept-process.js";
+import { isCrash, isTimeout, retryLost } from "../../io/exec/kept-process.js";
 import { type AdoptedGate, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
 import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
 import { holdBack, type Spared } from "./drain-rules.js";
-import { askNft, gateFeatures, refusedHost, tryRules } from "./gate-features.js";
+import { askNft, crashedNft, gateFeatures, refusedHost, tryRules } from "./gate-features.js";
 import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
 import {
   endTimers,
@@ -420,7 +420,8 @@ export class Gate {
       const message = `nftables refused a change of table ${this.#table}: ${firstLine(answer)}`;
       throw new HostError("hands_gate_refused", message);
     }
-    const reason = lost instanceof Error ? lost.message : String(lost);
+    const cause = lost instanceof Error && isCrash(lost) ? crashedNft(lost) : lost;
+    const reason = cause instanceof Error ? cause.message : String(cause);
     throw new HostError("hands_gate_refused", `the gate could not be changed: ${reason}`, lost);
   }
 

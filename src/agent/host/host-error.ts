@@ -7,7 +7,7 @@ import { HOST_MESSAGE_MAX } from "../../io/limits/host.js";
 /** Code, meaning and remedy of every failure and problem of this folder; docs/reference/errors.md lists them. */
 export const HOST_CODES = {
   hands_no_nft: [
-    "nftables cannot be used on this host: the program, a permission or a kernel feature is missing, or `nft` does not answer",
+    "nftables cannot be used on this host: the program, a permission or a kernel feature is missing, or `nft` crashes or does not answer",
     "install the package nftables; run the agent as root or with CAP_NET_ADMIN; if `nft` is slow, look at the host's load; without it nothing is served",
   ],
   hands_no_tool: [

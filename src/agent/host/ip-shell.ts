@@ -103,7 +103,7 @@ async function run(text: string, isRepeat = false): Promise<IpAnswer[]> {
   } catch (error) {
     const { end, output, message } = error as ProcessLost;
     // Whoever stops the agent may kill its `ip` at the same moment.
-    if (end === "killed_elsewhere" && !isRepeat) return run(text, true);
+    if ((end === "killed_elsewhere" || end === "crashed") && !isRepeat) return run(text, true);
     if (typeof end !== "number") throw failed(message, error);
     if (isNotStarted(end)) throw noTool("ip", output);
     // It exits at a word or an option that it does not know.

@@ -23,6 +23,7 @@ const GONE_MS = 500;
 const MARKER_MAX = 256;
 /** Enough for the limit to reach `SLOW_TOOL_MS_MAX`, and about a minute together. */
 const TRIES = 5;
+const CRASH_SIGNALS: ReadonlySet<string | null> = new Set(["SIGSEGV", "SIGBUS", "SIGILL", "SIGABRT"]);
 
 export interface KeptProgram {
   /** Read by a shell. */
@@ -46,7 +47,7 @@ export class ProcessLost extends Error {
   /** What it had printed of its answer. */
   readonly output: string;
   /** Its exit status, or why it was killed. */
-  readonly end: number | "timed_out" | "killed_here" | "killed_elsewhere";
+  readonly end: number | "timed_out" | "killed_here" | "killed_elsewhere" | "crashed";
 
   constructor(message: string, output: string, end: ProcessLost["end"]) {
     super(message);
@@ -58,6 +59,11 @@ export class ProcessLost extends Error {
 /** Whether this error, or its cause, is a program that did not answer in time. */
 export function isTimeout(error: unknown): boolean {
   return lossOf(error)?.end === "timed_out";
+}
+
+/** Whether this error, or its cause, is a program that crashed. */
+export function isCrash(error: unknown): boolean {
+  return lossOf(error)?.end === "crashed";
 }
 
 /** Repeats idempotent work while it fails because a program was lost. Rejects with the last error. */
@@ -182,8 +188,9 @@ export class KeptProcess {
     child.on("error", (error) => {
       if (this.#child === child) this.#lose(`${this.#name} could not be started: ${error.message}`);
     });
-    child.on("close", (status) => {
+    child.on("close", (status, signal) => {
       if (this.#child !== child) return;
+      if (CRASH_SIGNALS.has(signal)) return this.#lose(`${this.#name} crashed with ${signal}`, "crashed");
       this.#lose(`${this.#name} ended: ${this.#output.trim() || "no output"}`, status ?? "killed_elsewhere");
     });
     return child;

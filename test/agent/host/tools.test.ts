@@ -165,6 +165,19 @@ for (const [name, work] of Object.entries<() => Promise<unknown>>({
     assert.match(message, /^nft gave no answer within 30000 ms: is this host overloaded/);
   });
 
+test("an nft that crashes is named, with the usual cause and its remedy", async (t) => {
+  stand(t, "nft", `ulimit -c 0\n${HANGING_NFT.replace("exec sleep 600", () => "kill -SEGV $$")}`);
+  for (const work of [
+    () => installShutGate(HOST),
+    () => new Gate(HOST).start(),
+    () => new Gate(HOST).rehearse(),
+  ]) {
+    const { code, message } = await failure(work());
+    assert.equal(code, "hands_no_nft");
+    assert.match(message, /^nft crashed with SIGSEGV, .*newer nft.*NODE_IMAGE/);
+  }
+});
+
 test("a BIRD that never stops talking is reported, with its socket, in a message of bounded length", async (t) => {
   slowClock(t);
   const folder = temporaryDirectory("bird");
