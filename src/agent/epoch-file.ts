@@ -8,7 +8,7 @@
  */
 
 import { rm, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterRenaming, mayStartBypassed } from "../core/agent/bypass.js";
 import type { GroupMemory, Memory } from "../core/agent/contract.js";
 import { epoch, isCount } from "../core/base/ids.js";
@@ -18,7 +18,7 @@ import { isObject } from "../core/model/log/shape.js";
 import { StorageError, storageError } from "../format/storage-error.js";
 import { ensureDirectory, exists, readBytes, replaceFile } from "../io/files.js";
 import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
-import { EPOCH_FILE_NAME } from "./host/service-deadline.js";
+import { EPOCH_FILE_NAME, joiningPath } from "./host/service-deadline.js";
 
 /** Where an agent with this data directory keeps its epochs. */
 export function epochPath(directory: string): string {
@@ -145,6 +145,9 @@ export class EpochFile {
     } catch (thrown) {
       throw storageError(thrown, "write the epochs", this.#path);
     }
+    // Otherwise the mark would count again if this file were lost.
+    for (const group of Object.keys(all).filter((one) => !Object.hasOwn(this.#known, one)))
+      await rm(joiningPath(dirname(this.#path), group), { force: true }).catch(() => {});
     this.#known = all;
   }
 }

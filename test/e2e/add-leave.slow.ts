@@ -224,7 +224,11 @@ test("add is interrupted at each step, and never lets two sites serve", OPTIONS,
       await invitationOf(adding);
       await killAdd();
     });
-    await step("once the worker's unit is bound", () => interruptJoin(webA, isBound));
+    await step("once the worker's unit is bound", async () => {
+      await interruptJoin(webA, isBound);
+      // With this mark, the worker would start at the next boot.
+      await webA.run("test -e /var/lib/pointsman-agent/api.joining");
+    });
     await step("once the agent's file is written", () =>
       interruptJoin(webA, "grep -q api: /etc/pointsman/agent.yaml"),
     );

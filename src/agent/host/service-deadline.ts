@@ -13,6 +13,11 @@ export const EPOCH_FILE_NAME = "epochs.json";
 /** Later than any uptime. */
 const OPEN_END = 10 ** 15;
 
+/** The mark of a `join` whose agent has not yet recorded the group (../joining.ts). */
+export function joiningPath(dataDir: string, group: string): string {
+  return `${dataDir}/${group}.joining`;
+}
+
 /** A shell condition that sets `left`. The added 1 keeps hundredths such as 08 from being read as octal. */
 export function hasTimeLeft(file: string): string {
   return `read -r end < ${file} && read -r now _ < /proc/uptime && left=$((end - \${now%.*} * 100 - 1\${now#*.} + 100)) && [ $left -gt 0 ]`;
@@ -53,16 +58,20 @@ export function leaseDropIn(units: readonly string[], stopMs: number): string {
 
 /**
  * The lines with which a lease opens its deadline after a reboot, if the agent's epoch file says that the group's gate
- * is bypassed. Enabled units then start as they did without Pointsman, whether or not the agent does.
+ * is bypassed, or if the group is still joining. Enabled units then start as they did without Pointsman, whether or not
+ * the agent does.
  */
 export function bypassDropIn(group: string, dataDir: string): string {
   const epochFile = `${dataDir}/${EPOCH_FILE_NAME}`;
   const deadline = `${LEASE_DIRECTORY}/%i`;
   const bypassed = `"ungated":\\{([^}]*,)?"${group.replaceAll(".", "[.]")}":true`;
+  const isJoining = `[ -e "$$3" ] && ! grep -Fqs "$$4" "$$2"`;
   // With `set -C`, a deadline that the agent has written meanwhile is kept.
-  const script = `[ ! -e ${deadline} ] && grep -Eqs "$$1" "$$2" && mkdir -p ${LEASE_DIRECTORY} && set -C && echo ${OPEN_END} > ${deadline}; exit 0`;
+  const script = `[ ! -e ${deadline} ] && { grep -Eqs "$$1" "$$2" || { ${isJoining}; }; } && mkdir -p ${LEASE_DIRECTORY} && set -C && echo ${OPEN_END} > ${deadline}; exit 0`;
   const word = (text: string): string => JSON.stringify(text).replaceAll("%", "%%");
-  const words = [bypassed, epochFile].map((text) => word(text).replaceAll("$", () => "$$"));
+  const words = [bypassed, epochFile, joiningPath(dataDir, group), `"${group}":`].map((text) =>
+    word(text).replaceAll("$", () => "$$"),
+  );
   return `[Unit]\nRequiresMountsFor=${word(epochFile)}\n[Service]\nExecStartPre=\nExecStartPre=/bin/sh -c '${script}' sh ${words.join(" ")}\n${REQUIRE_TIME}\n`;
 }
 

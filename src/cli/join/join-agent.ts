@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, isMap, parseDocument } from "yaml";
 import { describeForeign } from "../../agent/host/address-faults.js";
 import { examineForeign } from "../../agent/host/foreign-addresses.js";
+import { markJoining } from "../../agent/joining.js";
 import { forgetLeft } from "../../agent/leave/record.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
@@ -54,6 +55,11 @@ export async function joinAgent(
   joiner.facts = { host, disk: null };
   await joiner.certify(directory, offer);
   if (offer.isObserved) forgetLeft(config, offer.groups[0]?.group ?? "");
+  const [first] = offer.groups;
+  const isHeldAtBoot =
+    machine.hasSystemd &&
+    first?.managed?.units !== undefined &&
+    !(await markJoining(config, first.group, offer.isObserved === true).catch(() => false));
   // Before the file, so that an interruption never leaves an agent with units that the lease would not stop.
   if (machine.hasSystemd && offer.groups.some(({ managed }) => managed !== undefined))
     await setUpUnits(config, () => undefined);
@@ -63,8 +69,7 @@ export async function joinAgent(
   let check = await look();
   // The other witnesses apply the configuration a moment later.
   for (let tries = 0; !check.ok && tries < 2; tries++) check = await sleep(1000).then(look);
-  const andUnits =
-    offer.groups[0]?.managed?.units === undefined ? "" : ", and its units do not start at boot";
+  const andUnits = isHeldAtBoot ? ", and its units do not start at boot" : "";
   if (!check.ok)
     throw notReady(renderAgentCheck(check, cli.paint), `Failover waits until this agent runs${andUnits}.`);
   // A live service has its address already, and must keep it while the group is only observed.
