@@ -3,9 +3,10 @@ import type { AgentConfig } from "../config/agent-file.js";
 import { openDatabases } from "./databases.js";
 import { installedDropIns, installUnits } from "./host/install-units.js";
 import { ServiceDeadline } from "./host/service-deadline.js";
+import { servicesOf } from "./host/services.js";
 import { leftGroups, withoutLeft } from "./leave/record.js";
 
-/** Calls `tell` with each change. Resolves and rejects as `installUnits` does. */
+/** Calls `tell` with each change and warning. Resolves and rejects as `installUnits` does. */
 export async function updateUnits(config: AgentConfig, tell: (change: string) => void): Promise<boolean> {
   const paths = new Set<string>();
   const beforeStart = new Map<string, readonly string[]>();
@@ -14,7 +15,10 @@ export async function updateUnits(config: AgentConfig, tell: (change: string) =>
     for (const path of [...one.writablePaths, ...((await one.pathsForCopy?.()) ?? [])]) paths.add(path);
     await one.close();
   }
-  return installUnits(config, [...paths], beforeStart, tell);
+  const isAgentChanged = await installUnits(config, [...paths], beforeStart, tell);
+  for (const services of servicesOf(config).values())
+    for (const { message } of await services.cautions()) tell(`warning: ${message}`);
+  return isAgentChanged;
 }
 
 /** The same for a reload, which nobody may be watching. It runs outside the agent's sandbox (leave/as-root.ts). */

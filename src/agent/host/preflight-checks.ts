@@ -142,7 +142,7 @@ export function serviceChecks(
     const services = hosted?.get(group);
     if (services === undefined) return [];
     const run = async (): Promise<GroupFault[]> =>
-      (await services.faults()).map((fault) => ({ ...fault, group }));
+      [...(await services.faults()), ...(await services.cautions())].map((fault) => ({ ...fault, group }));
     return [{ what: "the services", groups: [resources], run }];
   });
 }

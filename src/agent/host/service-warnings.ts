@@ -4,8 +4,18 @@
  */
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { bootCycleFaults } from "./boot-cycles.js";
 import type { Binding } from "./service-bindings.js";
-import { mustSucceed, namesIn, restartsItself, showUnits, spanMs, type Unit } from "./systemctl.js";
+import { escapeProblems } from "./service-escapes.js";
+import {
+  commandsIn,
+  mustSucceed,
+  namesIn,
+  restartsItself,
+  showUnits,
+  spanMs,
+  type Unit,
+} from "./systemctl.js";
 import { tryTool } from "./tools.js";
 
 const CRON_DIRECTORIES = ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
@@ -15,7 +25,7 @@ const BUS_SERVICES = "/usr/share/dbus-1/system-services";
 /** A sentence for each, with its remedy. Rejects with `hands_tool_failed`. */
 export async function serviceWarnings(bindings: readonly Binding[]): Promise<readonly string[]> {
   const loaded = bindings.filter(({ unit }) => unit.LoadState === "loaded");
-  const warnings: string[] = [];
+  const warnings = bootCycleFaults(loaded).map(({ message }) => message);
   const cron = await readCron((path, { code }) =>
     warnings.push(`cannot read ${path} (${code}), where cron may run the same commands: check again as root`),
   );
@@ -36,12 +46,15 @@ export async function serviceWarnings(bindings: readonly Binding[]): Promise<rea
   return warnings;
 }
 
-function* timerProblems({ Persistent, TimersMonotonic }: Unit): Iterable<string> {
+function* timerProblems({ Persistent, TimersMonotonic, TimersCalendar }: Unit): Iterable<string> {
   if (Persistent === "yes")
     yield "has Persistent=yes, but each host remembers only its own runs, so a move repeats the last run: set Persistent=no, unless the job may run twice";
   const [, counted] = /On(Boot|Startup|Active)USec/.exec(TimersMonotonic) ?? [];
   if (counted !== undefined)
     yield `has On${counted}Sec, so every move may run its job early or again: use OnCalendar, unless the job may run twice`;
+  const [, sinceRun] = /On(Unit\w+)USec/.exec(TimersMonotonic) ?? [];
+  if (sinceRun !== undefined && counted === undefined && TimersCalendar === "")
+    yield `has only On${sinceRun}Sec, so it never fires on a host where its job has not run since the boot, as after a move: use OnCalendar`;
 }
 
 /** What ends the unit at the primary, or hides its end. */
@@ -60,14 +73,6 @@ function* lifeProblems({ unit, isListed }: Binding): Iterable<string> {
     yield "ends at its RuntimeMaxSec and stays down, which causes a failover: add Restart=always";
   if (unit.RemainAfterExit === "yes")
     yield "has RemainAfterExit=yes, so it stays active when its processes have ended: if it starts a server, give that a check with `required: primary`";
-}
-
-/** What moves its processes out of the control group that the lease kills. */
-function* escapeProblems(unit: Unit): Iterable<string> {
-  if (unit.PAMName !== "")
-    yield "has PAMName, which may move its processes to a session where the lease cannot kill them: use User alone";
-  if (commandsOf(unit).some((command) => /^\S*\bdocker(-compose)? (.* )?(run|start|up)\b/.test(command)))
-    yield "starts a container of Docker, which the lease cannot kill: stop it in ExecStop, and give the container no restart policy";
 }
 
 function* neighbourProblems(unit: Unit, bindings: readonly Binding[]): Iterable<string> {
@@ -91,11 +96,6 @@ function triggerRemedy(name: string): string {
   if (name.endsWith(".timer")) return "add that to `services`";
   if (name.endsWith(".automount")) return "disable that, or remove x-systemd.automount from /etc/fstab";
   return "disable that, and let the service listen or watch by itself";
-}
-
-/** The command lines of `ExecStart`. */
-function commandsOf({ ExecStart }: Unit): readonly string[] {
-  return [...ExecStart.matchAll(/argv\[\]=(.*?) ; ignore_errors=/g)].map(([, line = ""]) => line);
 }
 
 /** By file: its text without comments. */
@@ -126,7 +126,7 @@ async function readCron(
 
 function* cronProblems(unit: Unit, cron: ReadonlyMap<string, string>): Iterable<string> {
   // cron finds a program without its directory too.
-  const commands = commandsOf(unit).map((command) => command.replace(/^\S*\//, ""));
+  const commands = commandsIn(unit.ExecStart).map((command) => command.replace(/^\S*\//, ""));
   for (const [file, text] of cron)
     if (commands.some((command) => [" ", "/"].some((before) => `${text} `.includes(`${before}${command} `))))
       yield `has a command that ${file} also runs, at a standby too: remove it there`;
@@ -168,7 +168,8 @@ async function conditionProblems({ Id, FragmentPath, DropInPaths }: Unit): Promi
   const text = await mustSucceed(["cat", "--", Id]);
   const conditions = text.match(/^(Condition|Assert)\w+=.*/gm) ?? [];
   if (conditions.length === 0) return [];
-  const { exitCode } = await tryTool("systemd-analyze", ["condition", `--unit=${Id}`]);
+  const { output } = await tryTool("systemd-analyze", ["condition", `--unit=${Id}`]);
   const problem = `would not start now (${conditions.join(", ")}), so a failover to this host would fail: meet the condition, unless a hook or an earlier unit does`;
-  return exitCode === 0 ? [] : [problem];
+  // Before systemd 250, the command also fails because it has no --unit.
+  return /^(Conditions|Asserts) failed/m.test(output) ? [problem] : [];
 }

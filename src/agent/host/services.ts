@@ -2,6 +2,7 @@
 import type { HostConfig, ServiceConfig } from "../../config/host-config.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
 import { oneLine } from "../../io/log/printable.js";
+import { bootCycleFaults } from "./boot-cycles.js";
 import { HostError } from "./host-error.js";
 import { type Binding, bindingFaults, readBindings } from "./service-bindings.js";
 import { ServiceDeadline } from "./service-deadline.js";
@@ -80,6 +81,11 @@ export class HostedServices {
     return failure === null
       ? faults
       : [...faults, { code: failure.code, message: failure.message, blocks: false }];
+  }
+
+  /** Faults that keep no unit from being tied, started or stopped. Rejects with `hands_tool_failed`. */
+  async cautions(): Promise<readonly HostFault[]> {
+    return bootCycleFaults(await this.bindings());
   }
 
   /** The deadline that a new process begins with. Units that ran before there was one keep running. */

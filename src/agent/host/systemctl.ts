@@ -7,14 +7,15 @@ import { HostError } from "./host-error.js";
 
 const PROPERTIES = [
   ...["Id", "LoadState", "ActiveState", "Job", "Result", "ControlGroup", "Where"],
-  ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
+  ...["BindsTo", "Before", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
   ...["UnitFileState", "ProtectSystem", "ReadWritePaths", "CapabilityBoundingSet"],
-  ...["SubState", "MainPID", "Restart", "RestartUSec", "NRestarts", "RuntimeMaxUSec", "ConditionResult"],
+  ...["SubState", "MainPID", "Restart", "RestartUSec", "RestartUSecNext", "NRestarts", "RuntimeMaxUSec"],
   ...["FragmentPath", "DropInPaths", "LazyUnmount", "FinalKillSignal", "TimeoutStopFailureMode"],
   ...["StopWhenUnneeded", "RefuseManualStart", "RefuseManualStop", "SuccessAction", "FailureAction"],
   ...["Requires", "PartOf", "TriggeredBy", "Upholds", "UpheldBy", "OnSuccess", "OnFailure"],
-  ...["Persistent", "TimersMonotonic", "ExecStart", "PAMName", "BusName"],
+  ...["Persistent", "TimersMonotonic", "TimersCalendar", "ConditionResult"],
+  ...["ExecStartPre", "ExecStart", "ExecStartPost", "PAMName", "BusName"],
 ] as const;
 
 /** systemd does not answer while it reloads or is upgraded, and that must not count as a failed start or stop. */
@@ -79,6 +80,11 @@ export function namesIn(list: string): readonly string[] {
   return (list.match(/\S+/g) ?? []).map((name) =>
     name.startsWith('"') ? name.slice(1, -1).replaceAll("\\\\", "\\") : name,
   );
+}
+
+/** The command lines in a property such as `ExecStart`, without their quotes. */
+export function commandsIn(property: string): readonly string[] {
+  return [...property.matchAll(/argv\[\]=(.*?) ; ignore_errors=/g)].map(([, line = ""]) => line);
 }
 
 export function isActive({ ActiveState }: Pick<Unit, "ActiveState">): boolean {

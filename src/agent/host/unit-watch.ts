@@ -12,7 +12,7 @@ const RESTART_MS_MAX = 90_000;
 
 export const WATCHED_PROPERTIES = [
   ...["LoadState", "ActiveState", "SubState", "MainPID", "Job", "Result"],
-  ...["Restart", "RestartUSec", "NRestarts", "RuntimeMaxUSec"],
+  ...["Restart", "RestartUSec", "RestartUSecNext", "NRestarts", "RuntimeMaxUSec"],
 ] as const;
 
 export type WatchedUnit = Pick<Unit, (typeof WATCHED_PROPERTIES)[number]>;
@@ -60,7 +60,8 @@ export class UnitWatch {
     if (this.#crashes >= CRASHES_MAX) return { kind: "absent", why: `unit ${name} keeps crashing` };
     if (isRunning) return { kind: "running", pid: Number(unit.MainPID) || null };
     if (!this.#toleratesCrash && hasCrashed(unit)) return { kind: "absent", why: `unit ${name} has crashed` };
-    const pauseMs = this.#wasClean ? spanMs(unit.RestartUSec) : 0;
+    // From systemd 254, `RestartSteps` lengthens the pause, after clean exits too.
+    const pauseMs = this.#wasClean ? spanMs(unit.RestartUSecNext || unit.RestartUSec) : 0;
     return nowMs - (this.#awaySinceMs ?? nowMs) > pauseMs + RESTART_MS_MAX
       ? { kind: "absent", why: `unit ${name} has not come back from its restart` }
       : { kind: "restarting" };

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { EpochFile } from "../../../src/agent/epoch-file.js";
+import { joiningPath } from "../../../src/agent/host/service-deadline.js";
 import type { Memory } from "../../../src/core/agent/contract.js";
 import { epoch } from "../../../src/core/base/ids.js";
 import { Host } from "../../e2e/harness/tickets/host.js";
@@ -253,6 +254,26 @@ onHost("an order that contradicts a unit's own is found before the first start",
   await host.order(HOUR, "start");
 });
 
+onHost("a mount that makes a cycle at boot gets a warning with a remedy, and still starts", async (host) => {
+  const verdicts = async (units: readonly string[]): Promise<boolean[]> => {
+    const said = [
+      await host.tie(units),
+      await host.run("pointsman agent check").catch(String),
+      await host.run("systemd-analyze verify --man=no --generators=yes multi-user.target 2>&1").catch(String),
+    ];
+    return said.map((text) => /add\s+nofail|ordering cycle/.test(text));
+  };
+  const units = ["second.service", MOUNT, WORKER];
+  await host.run("systemctl add-wants multi-user.target worker.service");
+  await host.run("systemctl add-wants sysinit.target local-fs.target");
+  assert.deepEqual(await verdicts([MOUNT, "second.service", WORKER]), [false, false, false]);
+  assert.deepEqual(await verdicts(units), [true, true, true]);
+  await host.order(HOUR, "start");
+  assert.ok(host.isMounted(DISK));
+  await host.run(`echo 'tmpfs ${DISK} tmpfs noauto,nofail' > /etc/fstab; systemctl daemon-reload`);
+  assert.deepEqual(await verdicts(units), [false, false, false]);
+});
+
 onHost("nothing starts without a deadline, after it, or at boot", async (host) => {
   await host.tie([MOUNT, WORKER]);
   await assert.rejects(host.run("systemctl start worker"), /dependency/);
@@ -430,10 +451,17 @@ onHost(
     await host.run("systemctl add-wants multi-user.target worker.service; systemctl start worker");
     await host.tie([WORKER], 20_000, { data });
     await host.run("systemctl restart worker");
+    const mark = (): void => writeFileSync(joiningPath(host.outside(data), "web"), "");
+    await EpochFile.open(host.outside(data), { cluster: "my-shop", agent: "a" });
+    assert.ok(!(await boot({})));
+    mark();
+    assert.ok(await boot({ api: none }), "an interrupted join");
     assert.ok(await boot({ api: observed, web: observed }));
     await host.run("systemctl restart worker");
     await host.expire();
     await assert.rejects(host.run("systemctl start worker"), /dependency/);
+    // A mark that was left behind counts for nothing.
+    mark();
     assert.ok(!(await boot({ "my-web": observed, web: { ...none, ungated: false } })));
   },
 );
@@ -525,6 +553,10 @@ onHost("`agent check` warns of what defeats running once, and of nothing in a pl
     "keeper.target": `[Unit]\nUpholds=${WORKER}`,
     "job.timer": "[Timer]\nOnCalendar=daily\nOnBootSec=1h\nPersistent=yes",
     "job.service": service("Type=oneshot", "ExecStart=/bin/echo send invoices"),
+    "never.timer": "[Timer]\nOnUnitActiveSec=1h",
+    "never.service": service("Type=oneshot", "ExecStart=/bin/sh -c 'cd /; podman run shop'"),
+    "daily.timer": "[Timer]\nOnUnitActiveSec=1h\nOnCalendar=daily",
+    "daily.service": service("Type=oneshot", "ExecStart=/bin/true"),
     "queue@.service": service("ExecStart=/bin/sleep infinity", "Restart=always"),
     "follower.service": `[Unit]\nRequires=queue@1.service\n${NOTING}`,
   });
@@ -535,14 +567,24 @@ onHost("`agent check` warns of what defeats running once, and of nothing in a pl
     `echo 'tmpfs ${DISK} tmpfs noauto,nofail,x-systemd.automount' > /etc/fstab; systemctl daemon-reload`,
   );
   await host.run("systemctl start queue@2 worker.socket worker.path keeper.target");
-  await host.tie([MOUNT, "queue@1.service", "follower.service", WORKER, "job.timer"]);
+  await host.tie([
+    MOUNT,
+    "queue@1.service",
+    "follower.service",
+    WORKER,
+    "job.timer",
+    "never.timer",
+    "daily.timer",
+  ]);
   const said = (await check()).replace(/\s+/g, " ");
   const expected = [
     ...["by OnSuccess", "ConditionPathExists=/nowhere", "FailureAction=exit", "container of Docker"],
     ...["RuntimeMaxSec", "PAMName", "by D-Bus", "RemainAfterExit", "by worker.socket", "by worker.path"],
     ...["upheld by keeper", "Persistent=yes", "OnBootSec", "/etc/cron.d/shop", "queue@2.service"],
     ...["x-systemd.automount", "whenever queue@1.service restarts", "cannot read /etc/cron.d/loop"],
+    ...["never.timer has only OnUnitActiveSec", "--cgroups=split"],
   ];
+  assert.doesNotMatch(said, /warning unit daily/);
   assert.deepEqual(
     expected.filter((text) => !said.includes(text)),
     [],

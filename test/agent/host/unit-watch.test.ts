@@ -12,6 +12,7 @@ const RUNNING: WatchedUnit = {
   Result: "success",
   Restart: "always",
   RestartUSec: "5min",
+  RestartUSecNext: "",
   NRestarts: "0",
   RuntimeMaxUSec: "infinity",
 };
@@ -36,6 +37,13 @@ test("a unit that does not come back is a failure, after its own pause only if i
   const crashed = watching("service");
   assert.equal(crashed(1, CRASHED), "restarting");
   assert.match(crashed(100, CRASHED), /has not come back/);
+});
+
+test("a pause that RestartSteps has lengthened is waited for", () => {
+  const at = watching("service");
+  const stepped = { ...WAITING, RestartUSec: "1s", RestartUSecNext: "5min" };
+  assert.deepEqual([at(1, stepped), at(300, stepped)], ["restarting", "restarting"]);
+  assert.match(at(400, stepped), /has not come back/);
 });
 
 test("a crash loop stays a failure while the unit runs, until it has run for a minute", () => {
