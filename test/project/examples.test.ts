@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { test } from "node:test";
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 
 const at = (file: string): URL => new URL(`../../../${file}`, import.meta.url);
 const textOf = (file: string): string => readFileSync(at(file), "utf8");
@@ -40,4 +40,15 @@ test("the GitLab pipeline checks a merge request that gets no protected variable
   const { check } = parse(textOf("examples/pipeline/gitlab-ci.yml"));
   // GitLab leaves a job without rules out of merge request pipelines.
   assert.deepEqual(check.rules?.[0], { if: '$CI_PIPELINE_SOURCE == "merge_request_event"' });
+});
+
+test("the first port of the Kubernetes service, which some balancers check, is not fenced", () => {
+  const documents = parseAllDocuments(textOf("examples/kubernetes/shop/shop.yaml")).map((one) => one.toJS());
+  const [first] = documents.find(({ kind }) => kind === "Service").spec.ports;
+  assert.equal(first.name, "health");
+  for (const site of ["a", "b"])
+    assert.notEqual(
+      parse(textOf(`examples/kubernetes/${site}/agent.yaml`)).groups.shop.ports.tcp,
+      first.port,
+    );
 });

@@ -2,7 +2,7 @@
 resources: [../witness]
 configMapGenerator:
   - { name: site, literals: [WITNESS=w-c] }
-# Fixed addresses. Your load balancer may want an annotation instead.
+# Fixed addresses. AWS needs annotations instead: see docs/reference/versions.md.
 # Keep to JSON patches: a merge patch drops one of the two ports with the number 53.
 patches:
   - target: { kind: Service, name: witness }

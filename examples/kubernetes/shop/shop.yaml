@@ -74,5 +74,6 @@ spec:
   type: LoadBalancer
   selector: { app: shop }
   ports:
-    - { name: web, port: 8080 }
+    # Some balancers check only the first port, and would forward nothing to a standby if that were the fenced one.
     - { name: health, port: 8081 }
+    - { name: web, port: 8080 }
