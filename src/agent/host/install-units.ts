@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { HostConfig } from "../../config/host-config.js";
 import { AGENT_UNIT, databaseDropIn, FENCE_UNIT, sandboxLines } from "./database-units.js";
 import { HostError } from "./host-error.js";
+import { NEEDRESTART_FOLDER, needrestartFile } from "./needrestart.js";
 import { type Binding, dropInOf, unfitFaults } from "./service-bindings.js";
 import { bypassDropIn, LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
 import { servicesOf } from "./services.js";
@@ -71,6 +72,10 @@ export async function installUnits(
     agentLines.push(`TimeoutStopSec=${stopMs}ms`);
   }
   if (agentLines.length > 0) add(AGENT_UNIT, `[Service]\n${agentLines.join("\n")}\n`);
+  const managed = groups.flatMap(({ bindings }) => bindings.map(({ unit }) => unit.Id));
+  // Even without needrestart, which may be installed later.
+  if (config.groups.length > 0)
+    dropIns.set(needrestartPath(config), await needrestartFile(config.groups, managed));
   const changed: string[] = [];
   for (const [file, text] of dropIns) if (write(file, text, tell)) changed.push(file);
   for (const file of installedDropIns(config).filter((one) => !dropIns.has(one))) {
@@ -86,10 +91,15 @@ export async function installUnits(
   return changed.includes(fileOf(AGENT_UNIT));
 }
 
-/** The files that `installUnits` has added to units for this agent. */
+/** The files that `installUnits` has added to units and to needrestart for this agent. */
 export function installedDropIns(config: HostConfig): string[] {
   const entries = existsSync(UNITS) ? readdirSync(UNITS) : [];
-  return entries.map((entry) => join(UNITS, entry, dropInName(config))).filter((file) => existsSync(file));
+  const files = entries.map((entry) => join(UNITS, entry, dropInName(config)));
+  return [...files, needrestartPath(config)].filter((file) => existsSync(file));
+}
+
+export function needrestartPath(config: HostConfig): string {
+  return join(NEEDRESTART_FOLDER, dropInName(config));
 }
 
 /** Drop-ins apply in the order of their names, and this one must come after override.conf. */

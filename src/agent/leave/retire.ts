@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { findPaths } from "../../io/wildcards.js";
 import { AGENT_UNIT, FENCE_UNIT } from "../host/database-units.js";
+import { needrestartPath } from "../host/install-units.js";
 import { LEASE_TEMPLATE } from "../host/service-deadline.js";
 import { hasSystemd, systemctl } from "../host/systemctl.js";
 import { commit, disable, property, SYSTEMD_MS, UNITS } from "./boot-links.js";
@@ -29,6 +30,7 @@ export async function describeRetirement(isAgentUnit: boolean): Promise<Partial<
 
 /** The agent stops its own unit afterwards. */
 export async function retire(config: AgentConfig, isAgentUnit: boolean): Promise<void> {
+  rmSync(needrestartPath(config), { force: true });
   const template = join(UNITS, LEASE_TEMPLATE.name);
   if (!hasSystemd() || !(isAgentUnit || existsSync(template))) return;
   if (isAgentUnit) for (const unit of [FENCE_UNIT, AGENT_UNIT]) await disable(unit);

@@ -46,7 +46,7 @@ function registerUnits(agent: Command, file: () => string, cli: Cli): void {
   agent
     .command("units")
     .description(
-      "set up systemd: tie the file's `services` to the lease, and give the agent access to its `database`",
+      "set up systemd: tie the file's `services` to the lease, give the agent access to its `database`, and keep needrestart away",
     )
     .action(async () => {
       const { setUpUnits } = await import("../setup/agent-units.js");

@@ -35,7 +35,8 @@ export async function setUpUnitsForReload(
   if (loaded.kind === "refused") return true;
   const { config } = loaded;
   if (findHolder(`${config.cluster}/${config.agent}`) === null) return true;
-  const needsUnits = config.groups.some(({ services, database }) => services || database);
+  // Even a plain service needs the file for needrestart.
+  const needsUnits = isAgentUnit() || config.groups.some(({ services, database }) => services || database);
   if (!needsUnits && installedDropIns(config).length === 0) return true;
   try {
     const { changes, isAgentChanged } = await asRoot("units", { config });
