@@ -773,7 +773,8 @@ describe("members", () => {
     };
     const replaced = { kind: "member_replace", witness: "w3", by: "anna" };
     // Each write has a random name of its own (--patience).
-    const sent = backend.requests.map((request) => {
+    const writes = backend.requests.filter(({ kind }) => kind !== "status");
+    const sent = writes.map((request) => {
       const { session, ...rest } = request as Extract<AdminRequest, { session?: unknown }>;
       assert.equal(session?.sequence, 1, request.kind);
       return rest;

@@ -23,7 +23,11 @@ export function registerDrainSite(program: Command, cli: Cli, user: string): voi
       new Option("--end", "end the maintenance, and move nothing").conflicts(["back", "dryRun", "partial"]),
     )
     .option("--partial", "move the others even if a group cannot move, or its move fails", false)
-    .option("--dry-run", "show what would move and what cannot; change nothing", false)
+    .option(
+      "--dry-run",
+      "show what would move, what cannot, and what the absence costs; change nothing",
+      false,
+    )
     .addOption(reasonOption())
     .addOption(
       new Option("--wait-timeout <duration>", "maximum wait for each move")

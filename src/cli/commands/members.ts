@@ -14,6 +14,7 @@ import { renderMembers } from "../../text/members.js";
 import type { Cli } from "../../text/terminal.js";
 import { CliError } from "../exit-codes.js";
 import { waitForMember } from "../follow/member.js";
+import { previewRemoval, removeMember } from "../follow/remove-member.js";
 import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";
 import {
@@ -26,7 +27,7 @@ import {
   withChangeOptions,
   withClientOptions,
 } from "../request/options.js";
-import { askWrite, writeAndPrint } from "../request/write.js";
+import { askWrite } from "../request/write.js";
 
 /** The addresses of a new member, as far as they were given. */
 interface AddressOptions {
@@ -124,12 +125,12 @@ function registerRemove(members: Command, cli: Cli, user: string): void {
       "--force",
       "remove it even if the remaining running witnesses are not a majority, or its replacement was just cancelled",
       false,
-    );
+    )
+    .option("--dry-run", "show what its absence would cost each group; change nothing", false);
   withChangeOptions(command, user).action(
-    async (witness: string, options: ChangeOptions & { force: boolean }) => {
-      const { by, force } = options;
-      const request: WriteRequest = { kind: "member_remove", witness: witnessId(witness), force, by };
-      await writeAndPrint(request, options, cli);
+    async (witness: string, options: ChangeOptions & { force: boolean; dryRun: boolean }) => {
+      if (options.dryRun) return previewRemoval(witness, options, cli);
+      await removeMember(witness, options, cli);
       cli.note(`Stop its process if it still runs. ${UPDATE_CONFIGURATION}`);
     },
   );

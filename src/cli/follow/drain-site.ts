@@ -12,6 +12,7 @@ import { runningPlan } from "../../core/model/group.js";
 import { outageMsOf } from "../../core/model/move.js";
 import { describeOutage } from "../../core/model/status/move-outage.js";
 import { Deadline } from "../../io/net/deadline.js";
+import { costLines, costsOfSite } from "../../text/absence.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { cannotMoveLine, type DrainedGroup, type DrainResult } from "../render/drain-site.js";
@@ -52,6 +53,8 @@ export async function drainSite(
     .filter(({ problem }) => problem !== null)
     .flatMap((unit) => rowsOf(unit, "cannot_move"));
   const movable = units.filter(({ problem }) => problem === null);
+  const costs = isBack ? [] : costsOfSite(status, site, destinationsOf(movable));
+  for (const line of costLines(`While the hosts and witnesses of site ${site} are off:`, costs)) say(line);
   if (options.dryRun || (blocked.length > 0 && !partial)) {
     const isUnderMaintenance = status.maintenance?.some((one) => one.site === site) === true;
     const groups = [...blocked, ...movable.flatMap((unit) => rowsOf(unit, "planned"))];
@@ -63,6 +66,7 @@ export async function drainSite(
       isComplete: blocked.length === 0,
       isUnderMaintenance,
       groups,
+      costs,
     };
   }
   for (const row of blocked) say(cannotMoveLine(row));
@@ -104,7 +108,13 @@ export async function drainSite(
     areMoved &&
     (await client.setMaintenance({ site, active: false, by, reason }).catch(noted)) !== null;
   const isComplete = isBack ? isOver : areMoved;
-  return { site, isBack, to, hasBegun: true, isComplete, isUnderMaintenance: !isOver, groups };
+  return { site, isBack, to, hasBegun: true, isComplete, isUnderMaintenance: !isOver, groups, costs };
+}
+
+function destinationsOf(units: readonly Unit[]): Map<string, string> {
+  return new Map(
+    units.flatMap(({ reports, to }) => reports.map(({ group }) => [group.id, to ?? ""] as const)),
+  );
 }
 
 /** Waits for switches from or to the site, such as one that an interrupted run has begun. */

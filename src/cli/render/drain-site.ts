@@ -1,6 +1,7 @@
 /** The report of `pointsman drain-site`. */
 
 import { formatBound, type MoveOutage } from "../../core/model/status/move-outage.js";
+import type { Cost } from "../../text/absence.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { plural, span } from "../../text/words.js";
@@ -34,6 +35,8 @@ export interface DrainResult {
   readonly isUnderMaintenance: boolean;
   /** Those that cannot move come first, then the others in their order. */
   readonly groups: readonly DrainedGroup[];
+  /** What the groups give up while the site is off, as foreseen before the first move. None with `--back`. */
+  readonly costs: readonly Cost[];
 }
 
 export function cannotMoveLine({ group, problem }: DrainedGroup): string {
