@@ -7,6 +7,7 @@ import { packagedDeb, releasedDeb } from "../e2e/harness/lab/debs.js";
 import { Lab, skipLab } from "../e2e/harness/lab/lab.js";
 import type { Machine } from "../e2e/harness/lab/machine.js";
 import { commandsOf, play, transcriptsOf } from "../e2e/harness/lab/transcript.js";
+import { until } from "../support/until.js";
 import { LATEST, skipWithoutHistory } from "./released.js";
 
 const [INIT = []] = transcriptsOf("start/first-cluster");
@@ -26,14 +27,14 @@ async function upgrade(host: Machine): Promise<string | null> {
 test("an upgrade leaves a witness running that the majority needs, and says what to do", OPTIONS, (t) =>
   Lab.with({ service: NAME, machines: ["a", "b", "c"], deb: releasedDeb() }, async (lab) => {
     const [a, b, c] = [lab.machine("a"), lab.machine("b"), lab.machine("c")];
-    await act(t, "the only witness is restarted", async () => {
-      await play(lab, INIT);
-      assert.equal(await upgrade(a), null);
-      await a.shows("members", /leads/);
-    });
-    await act(t, "two witnesses of the release join", async () => {
-      await play(lab, commandsOf("a# pointsman invite witness --site b\nb# sudo pointsman join …"));
-      await play(lab, commandsOf("a# pointsman invite witness\nc# sudo pointsman join …"));
+    await act(t, "the release runs three witnesses", async () => {
+      const joins = `a# pointsman invite witness --site b
+        b# sudo pointsman join …
+        >
+        a# pointsman invite witness
+        c# sudo pointsman join …
+        >`;
+      await play(lab, [...INIT, ...commandsOf(joins)]);
       await a.shows("members", ALL_COMPLETE);
     });
     await act(t, "the tie-breaker is not while site b is off", async () => {
@@ -54,6 +55,14 @@ test("an upgrade leaves a witness running that the majority needs, and says what
       await c.shows("members", ALL_COMPLETE);
       assert.equal(await upgrade(c), null);
       await c.shows("members", ALL_COMPLETE);
+    });
+    await act(t, "the only witness is restarted", async () => {
+      for (const name of ["w-c", "w-b"]) {
+        const remove = (): Promise<string> => a.run(`pointsman members remove ${name}`);
+        await until(`${name} is removed`, remove, { everyMs: 1000 });
+      }
+      assert.equal(await upgrade(a), null);
+      await a.shows("members", /leads/);
     });
   }),
 );

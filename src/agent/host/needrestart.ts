@@ -11,6 +11,8 @@ export const NEEDRESTART_FOLDER = "/etc/needrestart/conf.d";
 
 /** How much of a process's name the kernel keeps. Unit: bytes. */
 const NAME_BYTES = 15;
+/** A watch may name something that `systemctl show` refuses, such as a template. That must not fail `agent units`. */
+const UNIT_NAME = /^[\w:.\\-]+(@(?!\.)[\w:.\\@-]+)?$/;
 
 /** `override_rc`, unlike `blacklist_rc`, lets needrestart tell people that a unit still uses an old library. */
 const DEFER = String.raw`
@@ -64,7 +66,7 @@ function listenersOf(group: GroupResources): string[] {
 
 /** The services among these units and all that they require, since systemd passes a restart on to dependent units. */
 async function withRequired(names: readonly string[]): Promise<string[]> {
-  const asked = new Set(names);
+  const asked = new Set(names.filter((name) => UNIT_NAME.test(name)));
   const found = new Set<string>();
   for (let next = [...asked]; next.length > 0; ) {
     const units = await showUnits(next);

@@ -40,7 +40,12 @@ test("needrestart spares what the groups depend on, even if it starts later, and
   });
   host.install(THIS);
   await machine.boot();
-  const watch = [{ unit: "watched" }, { pidFile: "/run/it's.pid" }, { process: "a-rather-long-name" }];
+  const watch = [
+    { unit: "watched" },
+    { unit: "template@.service" },
+    { pidFile: "/run/it's.pid" },
+    { process: "a-rather-long-name" },
+  ];
   const shop = { ports: { tcp: ["8000-8002"] }, services: [{ unit: "worker" }], watch };
   const file = { cluster: "acme", site: "a", witnesses: { w: "127.0.0.1:7400" }, groups: { shop } };
   writeFileSync(host.outside("/etc/pointsman/agent.yaml"), JSON.stringify(file));
