@@ -103,6 +103,14 @@ export class Addresses {
     return this.#enqueue(() => this.#take(forMs, mayHurry));
   }
 
+  /** Adds those that are held again, because somebody may have removed one. The next `take` reports a failure. */
+  async restore(forMs: number): Promise<void> {
+    await this.#enqueue(() => {
+      this.#lifetime = null;
+      return this.#add(forMs);
+    }).catch(() => {});
+  }
+
   async #take(forMs: number, mayHurry: boolean): Promise<HostError[]> {
     await this.#dropUnasked();
     await this.#evaluate(mayHurry);

@@ -13,6 +13,7 @@ import {
   type VirtualAddress,
 } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
+import { watchRemoval } from "./address-watch.js";
 import { Addresses } from "./addresses.js";
 import { Announcer } from "./announcer.js";
 import { type Enqueue, oneAtATime } from "./batches.js";
@@ -47,6 +48,11 @@ export interface GroupHost {
 const AWAY_MS = 3000;
 /** A granted lease is opened or renewed within half its length; after this share of it, the request went unanswered. */
 const UNANSWERED_SHARE = 0.75;
+/**
+ * How often removed addresses are put back between two renewals. Without a limit, we would race with a program that
+ * keeps removing them; `ip address flush` gives up after ten rounds.
+ */
+const RESTORES_MAX = 4;
 
 export class HostedGroup {
   readonly #group: GroupResources;
@@ -68,6 +74,9 @@ export class HostedGroup {
   #lease: RouteLease | null = null;
   /** Between the beginning of an `open` and that of a `close`. */
   #isServing = false;
+  /** Ends the watch for removed addresses; null: there is none. */
+  #unwatch: (() => void) | null = null;
+  #restoresLeft = 0;
   /** When the last request behind the shut gate counts as unanswered (`hostMs`). Once that has passed, it stays. */
   #answerByMs = Number.POSITIVE_INFINITY;
   /** An interface that is not there: since when (`performance.now()`), and what was found. Null: all are there. */
@@ -145,8 +154,7 @@ export class HostedGroup {
 
   /** Stops looking after addresses and routes, which stay until their lease ends. */
   leave(): void {
-    this.#isServing = false;
-    this.#announcer.stop();
+    this.#stopServing();
     for (const route of this.#routes) route.close();
   }
 
@@ -204,8 +212,7 @@ export class HostedGroup {
    */
   close(isFinal = false): Promise<void> {
     const shut = this.#enqueue(async () => {
-      this.#isServing = false;
-      this.#announcer.stop();
+      this.#stopServing();
       await this.#gate.shut(this.#group);
       this.#lease = null;
       this.#answerByMs = Number.POSITIVE_INFINITY;
@@ -271,9 +278,25 @@ export class HostedGroup {
     this.#takingOver ??= this.#takeOver(forMs).finally(() => {
       this.#takingOver = null;
     });
+    this.#restoresLeft = RESTORES_MAX;
+    // Not before the first renewal, because starting a program would delay a failover.
+    if (this.#isServing && !isNew)
+      this.#unwatch ??= watchRemoval(ownAddresses(this.#group), () => this.#restore());
     const blocking = errors.filter(isBlocking);
     this.#report(isNew ? errors.filter((error) => !blocking.includes(error)) : errors);
     return blocking;
+  }
+
+  #restore(): void {
+    const leftMs = (this.#lease?.untilMs ?? 0) - hostMs();
+    if (leftMs > 0 && this.#restoresLeft-- > 0) void this.#addresses.restore(leftMs);
+  }
+
+  #stopServing(): void {
+    this.#isServing = false;
+    this.#announcer.stop();
+    this.#unwatch?.();
+    this.#unwatch = null;
   }
 
   /** Never rejects. */

@@ -192,3 +192,28 @@ test("a renewal prolongs the lifetime, and without one the kernel removes the ad
   agent.process.kill("SIGSTOP");
   await until("the kernel has removed both", () => !/10\.77\.0\.50|fd77::50/.test(addressesOf(1)));
 });
+
+test("an address that a network manager removes is back before the next renewal, unless the gate is shut", {
+  skip,
+}, async (t) => {
+  const agent = await begin(t, 1);
+  const monitors = (): string =>
+    segment.run(1, "sh", ["-c", `pgrep -P ${agent.process.pid} -f '^ip .*monitor'; true`]).trim();
+  await agent.serve({ forMs: LONG_MS });
+  await agent.serve({ forMs: LONG_MS, slot: 1, fresh: false });
+  await agent.call("idle");
+  // Nothing else shows that it has subscribed.
+  await until("ip listens", () =>
+    /^\S+\s+0\s+\d+\s+0*[1-9a-f]/m.test(segment.run(1, "cat", ["/proc/net/netlink"])),
+  );
+  for (const address of [`${V4}/32`, `${V6}/128`]) {
+    segment.run(1, "ip", ["addr", "del", address, "dev", "eth0"]);
+    await until(`${address} is back`, () => addressesOf(1).includes(address));
+  }
+  assert.doesNotMatch(addressesOf(1), /(10\.77\.0\.50|fd77::50).*\n.*valid_lft forever/);
+  assert.notEqual(monitors(), "");
+  assert.equal(await agent.call("close"), null);
+  await until("the watch has ended", () => monitors() === "");
+  await agent.call("idle");
+  assert.doesNotMatch(addressesOf(1), /10\.77\.0\.50|fd77::50/);
+});
