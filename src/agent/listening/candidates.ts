@@ -53,7 +53,7 @@ export function candidatesOf(resources: GroupResources, site: string, checked?: 
 }
 
 /** None if the site's servers differ in their ports, since this host has only one of them. */
-function databasePorts({ database }: GroupResources, site: string): number[] {
+export function databasePorts({ database }: GroupResources, site: string): number[] {
   const ports = [database?.hosts[site] ?? []]
     .flat()
     .map((host) => splitHostPort(host))

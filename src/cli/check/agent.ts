@@ -19,6 +19,7 @@ import { withoutLeft } from "../../agent/leave/record.js";
 import { ListeningCheck } from "../../agent/listening/check.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
+import type { GroupPorts } from "../../config/endpoints.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
 import { shortStopFault } from "../../core/model/agents/lease.js";
 import { isCaution } from "../../core/model/status/readiness.js";
@@ -48,6 +49,8 @@ import { pathExists } from "../path-exists.js";
 import { checkHost } from "./agent-host.js";
 import { checkConfined } from "./confined.js";
 import { type HostFinding, warning } from "./finding.js";
+import { agentPorts } from "./firewall/ports.js";
+import { firewallWarnings } from "./firewall/warnings.js";
 
 /** The whole result; also its JSON form. */
 export interface AgentCheck {
@@ -82,15 +85,18 @@ export async function checkAgentHere(file: string, isFirst: boolean): Promise<Ag
   const config = withoutLeft(loaded.config);
   const tls = await openAgentTls(config, SILENT);
   const stops: GroupStop[] = [];
+  const checked: GroupPorts[] = [];
   const listening = new ListeningCheck(config);
   const [found, witnesses, listen] = await Promise.all([
     checkHost(config),
     askWitnesses(config, tls, {
       onStops: (more) => stops.push(...more),
-      onPorts: (ports) => listening.onPorts(ports),
+      onPorts: (ports) => checked.push(...ports),
     }),
     checkListen(config, tls, SILENT),
   ]);
+  listening.onPorts(checked);
+  const peers = config.witnesses.flatMap((one) => one.addresses);
   const balancers = (config.balancers ?? []).map((one) => checkBalancer(one, config.dataDir));
   const watches = config.groups.flatMap(({ watches = [], services = [] }) =>
     watches.filter(({ name }) => !services.some(({ unit }) => unit === name)).map(checkWatch),
@@ -102,6 +108,7 @@ export async function checkAgentHere(file: string, isFirst: boolean): Promise<Ag
     ...(await checkListening(listening)),
     ...checkCertificate(tls),
     ...listen,
+    ...(await firewallWarnings(() => agentPorts(config, checked), peers)),
   ];
   const isFit = host.every(({ problem, isNeeded }) => problem === null || !isNeeded);
   return {

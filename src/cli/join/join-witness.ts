@@ -15,6 +15,7 @@ import { parseAddress } from "../../protocol/transport/address.js";
 import { formatProblem } from "../../schema/problem.js";
 import type { Cli } from "../../text/terminal.js";
 import { listeningOf } from "../../witness/config/own-settings.js";
+import { noteBlockedPorts } from "../check/firewall/witness.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 import type { Machine } from "../setup/machine.js";
@@ -55,8 +56,14 @@ export async function joinWitness(
   const before = await textOf(paths.config);
   if (before !== null && parseDocument(before).get("cluster") !== offer.cluster)
     throw occupied(paths.config, "another cluster");
+  const listening = listeningOf(self, local.config.listen);
+  await noteBlockedPorts(
+    listening,
+    offer.witnesses.flatMap(({ peers }) => peers),
+    cli,
+  );
   const problems = [
-    ...(isRunning ? [] : await portProblems(listeningOf(self, local.config.listen))),
+    ...(isRunning ? [] : await portProblems(listening)),
     ...(await unreachableWitnesses(offer)),
   ];
   if (problems.length > 0) throw notReady(...problems);

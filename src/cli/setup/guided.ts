@@ -16,6 +16,7 @@ import { pathsIn } from "../../io/tls/credentials.js";
 import { formatPath } from "../../schema/problem.js";
 import { columns } from "../../text/table.js";
 import type { Cli } from "../../text/terminal.js";
+import { noteBlockedPorts } from "../check/firewall/witness.js";
 import { usageError } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { pathExists } from "../path-exists.js";
@@ -55,6 +56,7 @@ export async function guidedInit(
     );
   if (!(await machine.hasData())) await installCertificates(machine, config, witness.id, options.admin);
 
+  await noteBlockedPorts(witness, witness.peers, cli);
   const client = new AdminClient({ address: paths.socket });
   const isReady = async (): Promise<boolean> => (await client.getConfig()).version > 0;
   await machine.start(machine.witnessUnit(witness.id), isReady, cli.note);
