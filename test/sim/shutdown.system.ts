@@ -250,46 +250,43 @@ scenario("a failover does not wait out the grace period of services that a shutd
     throw new Violation(MOVES_FIRST, "the failover waits for services that have stopped");
 });
 
-scenario("it does wait for those of a later process", (seed) => {
-  const scene = begin(seed, { stopMs: STOP_MS, failsafe: "off" });
-  scene.hold();
+/** A shutdown is cancelled, and a later process runs the services and freezes. Returns the first one's last reports. */
+function restartAfterShutdown(scene: Scene): () => void {
+  const services = scene.host("a-1").services.get("shop") ?? assert.fail();
   const kept: (() => void)[] = [];
+  scene.hold();
+  scene.host("a-1").shutDown();
+  scene.until("the services begin to stop", () => !services.isUp);
   const stopKeeping = scene.intercept(({ kind, agent }, deliver) => {
     if (kind === "report" && agent === "a-1") kept.push(deliver);
-    return false;
+    return kind === "report" && agent === "a-1";
   });
-  shutDown(scene, ["a-1"]);
+  scene.until("they have stopped", () => services.state === "stopped");
+  scene.world.run(100);
+  scene.host("a-1").kill();
+  scene.world.run(20);
   stopKeeping();
   scene.host("a-1").start();
-  scene.until("the services run again", () => scene.host("a-1").services.get("shop")?.isUp === true);
+  scene.until("they run again", () => services.isUp);
   scene.host("a-1").freeze();
+  scene.world.run(20);
+  return () => {
+    for (const deliver of kept) deliver();
+  };
+}
+
+scenario("a new leader does wait for those of a later process", (seed) => {
+  const scene = begin(seed, { stopMs: STOP_MS });
+  const deliverLate = restartAfterShutdown(scene);
   scene.world.crash(scene.leader());
-  scene.world.run(100);
-  scene.leader();
   scene.resume();
-  for (const deliver of kept.slice(-3)) deliver();
+  deliverLate();
   scene.movesTo("b", "shop", 2 * STOP_MS);
 });
 
 scenario("nor does a late report count after this leader has heard a later process", (seed) => {
   const scene = begin(seed, { stopMs: STOP_MS });
-  scene.hold();
-  const kept: (() => void)[] = [];
-  let stopKeeping = () => {};
-  scene.host("a-1").shutDown(() => {
-    stopKeeping = scene.intercept(({ kind, agent }, deliver) => {
-      if (kind === "report" && agent === "a-1") kept.push(deliver);
-      return kind === "report" && agent === "a-1";
-    });
-  });
-  scene.until("a is off", () => !scene.host("a-1").isPowered);
-  scene.world.run(100);
-  stopKeeping();
-  scene.host("a-1").start();
-  scene.until("the services run again", () => scene.host("a-1").services.get("shop")?.isUp === true);
-  scene.host("a-1").freeze();
-  scene.world.run(100);
-  for (const deliver of kept) deliver();
+  restartAfterShutdown(scene)();
   scene.resume();
   scene.movesTo("b", "shop", 2 * STOP_MS);
 });
