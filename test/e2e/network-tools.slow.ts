@@ -170,10 +170,11 @@ test("the host's firewall and network manager neither open the gate nor move the
     );
     await act(t, "netplan", () =>
       scene.atBoth(([own, shared]) => {
-        const eth0 = `{addresses: [${own}/24], routes: [{to: default, via: ${routerOf(own)}}]}`;
+        const eth0 = `{accept-ra: false, addresses: [${own}/24], routes: [{to: default, via: ${routerOf(own)}}]}`;
+        const eth1 = `{accept-ra: false, addresses: [${shared}/24]}`;
         return [
           `umask 077; mkdir -p /etc/netplan
-          echo 'network: {ethernets: {eth0: ${eth0}, eth1: {addresses: [${shared}/24]}}}' >/etc/netplan/50-lab.yaml
+          echo 'network: {ethernets: {eth0: ${eth0}, eth1: ${eth1}}}' >/etc/netplan/50-lab.yaml
           umask 022; systemctl enable systemd-networkd; netplan apply`,
           "netplan apply",
           "systemctl restart systemd-networkd",

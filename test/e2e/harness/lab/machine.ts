@@ -49,7 +49,8 @@ export class Machine extends Systemd {
         ROUTER,
         `link add m${number}e${at} group ${number} master ${bridgeOf(address)} up type veth ${peer}`,
       );
-      this.#ip(number, `addr add ${address}/24 dev eth${at}\nlink set eth${at} up`);
+      // systemd-networkd 252 fails to take over an address that has no broadcast address.
+      this.#ip(number, `addr add ${address}/24 brd + dev eth${at}\nlink set eth${at} up`);
       if (at === 0) this.#ip(number, `route add default via ${routerOf(address)}`);
     }
     this.#net.run(number, "nft", ["flush", "ruleset"]);
