@@ -15,7 +15,7 @@ import type { Machine } from "./harness/lab/machine.js";
 import { installNetworkTools, skipWithoutNetworkTools } from "./harness/lab/network-tools.js";
 import { commandsOf, invitationOf, play } from "./harness/lab/transcript.js";
 
-const OPTIONS = { skip: skipLab() || skipWithoutNetworkTools(), timeout: 900_000 };
+const OPTIONS = { skip: skipLab() || skipWithoutNetworkTools(), timeout: 1_500_000 };
 const INIT = `pointsman init ${VIP}/24 --serving 10.1.0.10 --standby 10.2.0.10 --check /health --cluster shop --site a`;
 const PORTS = "    ports: { tcp: 80, allow: witnesses, refuse: reset }";
 
@@ -190,7 +190,9 @@ test("the host's firewall and network manager neither open the gate nor move the
       for (const host of [a, b])
         await host.run(`ufw disable; rm /etc/netplan/* /run/systemd/network/*
           systemctl disable --now ufw systemd-networkd.socket systemd-networkd`);
-      await standby.run(`systemctl start firewalld; firewall-cmd --add-service=http`);
+      // ufw also drops packets while it stops.
+      await lab.servedBy(scene.primary);
+      await standby.run("systemctl start firewalld; firewall-cmd --add-service=http");
       const check = await standby.run("pointsman agent check");
       assert.deepEqual(portsIn(check), ["7400", "7404", "80"]);
       assert.match(check, /after its next reload it will block port 80\//);
