@@ -274,6 +274,19 @@ scene("a shutdown moves the services first if it can, and always ends", LEASE_MS
     await host.boot();
   });
   await sites.moves(
+    "it shuts down while its agent restarts",
+    async (host) => {
+      await until("its unit runs", () => host.run("systemctl is-active 'pointsman-shutdown-*'"));
+      assert.match(await host.run("systemctl show -p After 'pointsman-shutdown-*'"), /default\.target/);
+      await host.run("systemctl restart pointsman-agent");
+      await host.shutDown();
+    },
+    async (host) => {
+      assert.equal((await lastPlan())?.kind, "switchover");
+      await host.boot();
+    },
+  );
+  await sites.moves(
     "it shuts down under a hold, which ends afterwards",
     async (host) => {
       await sites.type("hold", GROUP, "--reason", "test");

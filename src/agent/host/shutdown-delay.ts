@@ -18,11 +18,19 @@ import { WaitingStops } from "./waiting-stops.js";
 
 /**
  * `$1` holds the agent's pid, and `$1.asked` is the request. It is a file, because `systemctl daemon-reload` garbles
- * the shell syntax in a transient unit's commands.
+ * the shell syntax in a transient unit's commands. An agent that is just restarting gets 5 s to write its pid.
  */
-const SCRIPT = `[ "$(systemctl is-system-running)" = stopping ] && read -r pid < "$1" || exit 0
+const SCRIPT = `[ "$(systemctl is-system-running)" = stopping ] && [ -e "$1" ] || exit 0
+trap 'rm -f "$1.asked"' EXIT
+trap exit TERM
 : > "$1.asked"
-while [ -e "$1.asked" ] && [ -e "/proc/$pid" ]; do sleep 0.1; done
+tries=0
+while [ -e "$1.asked" ]; do
+  if ! read -r pid < "$1" || [ ! -e "/proc/$pid" ]; then
+    [ $((tries += 1)) -le 50 ] && systemctl --quiet is-active ${AGENT_UNIT} || exit 0
+  fi
+  sleep 0.1
+done
 `;
 /** Unit: ms. */
 const POLL_MS = { request: 200, stops: 50, cancellation: 5_000, install: 5_000 } as const;
@@ -62,7 +70,8 @@ export class ShutdownDelay {
     const first = [...hosted.map(({ deadline }) => deadline.unit), ...unitsOf(config)];
     this.#properties = [
       ...["Type=oneshot", "RemainAfterExit=yes", "IgnoreOnIsolate=yes"],
-      ...first.map((unit) => `After=${unit}`),
+      // systemd-run drops a single backslash.
+      ...first.map((unit) => `After=${unit.replaceAll("\\", "\\\\")}`),
       `TimeoutStopSec=${SHUTDOWN_WAIT_MS + stopMs + MARGIN_MS}ms`,
       `ExecStop=/bin/sh ${this.#pidFile}.sh ${this.#pidFile}`,
     ];
@@ -73,7 +82,6 @@ export class ShutdownDelay {
     if (!this.#isInUse) return;
     try {
       mkdirSync(LEASE_DIRECTORY, { recursive: true, mode: 0o755 });
-      rmSync(this.#request, { force: true });
       writeFileSync(`${this.#pidFile}.sh`, SCRIPT, { mode: 0o600 });
       writeFileSync(this.#pidFile, `${process.pid}\n`);
     } catch (error) {
@@ -142,7 +150,7 @@ export class ShutdownDelay {
   }
 }
 
-/** multi-user.target stands for every enabled service. The others may run without being enabled. */
+/** The targets stand for the enabled services. The others may run without being enabled. */
 function unitsOf({ groups }: HostConfig): readonly string[] {
   const named = groups.flatMap(({ services = [], watches = [], database }) => [
     ...services.map(({ unit }) => unit),
@@ -151,5 +159,5 @@ function unitsOf({ groups }: HostConfig): readonly string[] {
   ]);
   const withSuffix = (name: string): string =>
     /\.(service|socket|mount|timer|path|target|scope)$/.test(name) ? name : `${name}.service`;
-  return ["multi-user.target", AGENT_UNIT, ...new Set(named.map(withSuffix))];
+  return ["multi-user.target", "default.target", AGENT_UNIT, ...new Set(named.map(withSuffix))];
 }
