@@ -22,7 +22,7 @@ export const SHUTDOWNS: Family<"shutdown"> = {
         endShutdown();
         startWitness?.();
         // Its unit is enabled. The fault `reboot` also covers a database that stays down.
-        if (!host.isPowered) for (const { database } of host.databases.values()) database.start();
+        for (const { database } of host.databases.values()) database.start();
         host.start();
       };
     },

@@ -61,8 +61,7 @@ export async function joinAgent(
     first?.managed?.units !== undefined &&
     !(await markJoining(config, first.group, offer.isObserved === true).catch(() => false));
   // Before the file, so that an interruption never leaves an agent with units that the lease would not stop.
-  if (machine.hasSystemd && offer.groups.some(({ managed }) => managed !== undefined))
-    await setUpUnits(config, () => undefined);
+  if (machine.hasSystemd) await setUpUnits(config, () => undefined);
   if (text !== null) await machine.install(file, text, "everyone");
   await joiner.ask("admit");
   const look = (): Promise<AgentCheck> => checkAgent(file, offer.isFirst);
