@@ -287,6 +287,22 @@ scene("a shutdown moves the services first if it can, and always ends", LEASE_MS
     },
   );
   await sites.moves(
+    "it shuts down while a unit hangs in its start",
+    async (host) => {
+      await host.addUnits({
+        "stuck.service": "[Service]\nType=oneshot\nExecStart=sleep infinity",
+        "default.target": "[Unit]\nWants=stuck.service",
+      });
+      await host.run(`systemctl start --no-block default.target
+        systemctl stop 'pointsman-shutdown-*'; systemctl reload pointsman-agent`);
+      await shutDown(host);
+    },
+    async (host) => {
+      assert.equal((await lastPlan())?.kind, "switchover");
+      await host.boot();
+    },
+  );
+  await sites.moves(
     "it shuts down under a hold, which ends afterwards",
     async (host) => {
       await sites.type("hold", GROUP, "--reason", "test");

@@ -125,13 +125,15 @@ export class ShutdownDelay {
     const isOver = (): boolean => this.#hasBegun || this.#isClosed;
     if (!isOver()) await systemctl(["stop", this.#unit]);
     if (isOver()) return;
-    // Its start waits for the end of the boot, which may in turn be waiting for this agent's lease.
     const { exitCode, output } = await tryTool("systemd-run", [
       ...["--collect", "--no-block", "--no-ask-password", `--unit=${this.#unit}`],
       "--description=Pointsman's wait for its groups to move before a shutdown",
       ...this.#properties.map((property) => `--property=${property}`),
       "/bin/true",
     ]);
+    // Its start would otherwise wait for the end of the boot, which one hanging unit can put off for ever.
+    if (exitCode === 0 && !isOver())
+      await systemctl(["start", "--no-block", "--job-mode=ignore-dependencies", this.#unit]);
     if (exitCode === 0 || isOver()) return;
     this.#fail(`systemd-run failed (${oneLine(output, 120)})`);
     if (process.getuid?.() === 0) this.#retry = setTimeout(() => this.install(), POLL_MS.install).unref();
