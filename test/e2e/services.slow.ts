@@ -324,14 +324,19 @@ scene("a shutdown moves the services first if it can, and always ends", LEASE_MS
     },
     (host) => host.boot(),
   );
-  await act(t, "its shutdown is cancelled, under a hold", async () => {
+  await act(t, "its shutdown is cancelled, under a hold, and meanwhile a stop works as usual", async () => {
     const host = on.systemd(sites.primary);
     await sites.type("hold", GROUP, "--reason", "test");
     await host.addUnits({
       "slow.service":
         "[Unit]\nAfter=pointsman-agent.service\nBefore=multi-user.target\n[Service]\nExecStart=sleep infinity\nExecStop=sleep 20",
+      "whole.service": "[Unit]\nBefore=multi-user.target\n[Service]\nExecStart=sleep infinity",
+      "part.service":
+        "[Unit]\nPartOf=whole.service\nBefore=multi-user.target\n[Service]\nExecStart=sleep infinity",
     });
-    await host.run("systemctl start slow; systemctl start --no-block off.target");
+    await host.run("systemctl start slow whole part; systemctl start --no-block off.target");
+    await host.run("systemctl stop whole");
+    assert.deepEqual([host.hasProcesses("part.service"), host.hasProcesses("web.service")], [false, true]);
     await until("the services have stopped", () => !host.isMounted(DISK));
     await host.run("systemctl cancel");
     await until("the services run again", () => host.hasProcesses("web.service"));

@@ -146,6 +146,21 @@ scenario("a new leader finishes the shutdown move", (seed) => {
   expectMoves(scene, ["switchover to b done"]);
 });
 
+scenario("a move that begins as the patience runs out is still waited for", (seed) => {
+  const scene = begin(
+    seed,
+    {},
+    withGroups((group) => ({ ...group, drain: PATIENT_HOOK })),
+  );
+  scene.world.outside.hookMs.set("drain", 2 * SHUTDOWN_PATIENCE_MS);
+  const listen = scene.deaf("a-1");
+  scene.host("a-1").shutDown();
+  scene.world.run(SHUTDOWN_PATIENCE_MS + 200);
+  listen();
+  scene.until("a is off", () => !scene.host("a-1").isPowered);
+  if (scene.group()?.plan?.status === "running") throw new Violation(MOVES_FIRST, "a is off in mid-move");
+});
+
 scenario("a site that is shutting down is not chosen", (seed) => {
   const scene = begin(seed, { sites: 3 });
   scene.host("b-1").shutDown();

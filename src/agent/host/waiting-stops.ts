@@ -5,7 +5,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { basename } from "node:path";
 import { SHUTDOWN_WAIT_MS } from "../../core/agent/shutdown.js";
-import { systemctl } from "./systemctl.js";
+import { namesIn, showUnits, systemctl } from "./systemctl.js";
 
 const ELSEWHERE = /^(-H|-M|--host|--machine|--user)/;
 
@@ -45,7 +45,14 @@ export class WaitingStops {
   }
 }
 
-async function stopInTurn(units: readonly string[]): Promise<void> {
-  for (const unit of units)
-    await systemctl(["stop", "--job-mode=ignore-dependencies", "--", unit], SHUTDOWN_WAIT_MS);
+/** Like an ordinary stop, it first stops what depends on each unit. A lease stops its own units, in their order. */
+async function stopInTurn(units: readonly string[], seen = new Set<string>()): Promise<void> {
+  for (const name of units) {
+    if (seen.has(name)) continue;
+    seen.add(name);
+    const [unit] = name.startsWith("pointsman-lease@") ? [] : await showUnits([name]).catch(() => []);
+    const dependents = unit ? namesIn(`${unit.RequiredBy} ${unit.BoundBy} ${unit.ConsistsOf}`) : [];
+    await stopInTurn(dependents, seen);
+    await systemctl(["stop", "--job-mode=ignore-dependencies", "--", name], SHUTDOWN_WAIT_MS);
+  }
 }

@@ -46,12 +46,13 @@ export class Shutdown {
     this.#context.isReportDue = true;
   }
 
+  /** A move may have been decided just before the leader heard `proceeding`, so that stage waits for moves too. */
   onReply({ seq, groups }: AgentReply, monoMs: number): void {
-    if (this.#stage !== "waiting") return;
+    if (this.#stage === undefined) return;
     const isNeeded = ({ held, data }: AgentGroupReply): boolean =>
       held !== null || data?.source?.synced.includes(this.#site) === true;
     if (groups.some(({ isMoving }) => isMoving))
-      this.#untilMonoMs = Math.min(this.#limitMonoMs, monoMs + SHUTDOWN_PATIENCE_MS);
+      this.#waitUntil(Math.min(this.#limitMonoMs, monoMs + SHUTDOWN_PATIENCE_MS));
     else if (seq >= this.#firstSeq && !groups.some(isNeeded))
       this.#untilMonoMs = Math.min(this.#untilMonoMs, monoMs + LINGER_MS);
   }
@@ -59,7 +60,7 @@ export class Shutdown {
   /** `isStopping`: a stop of services is under way. `held`: the groups whose tickets are still here. */
   update(monoMs: number, isStopping: boolean, held: readonly string[]): void {
     if (this.#stage === undefined || this.#isOver) return;
-    if (this.#stage === "proceeding" && isStopping) this.#untilMonoMs = monoMs + LINGER_MS;
+    if (this.#stage === "proceeding" && isStopping) this.#waitUntil(monoMs + LINGER_MS);
     if (monoMs < this.#untilMonoMs) return;
     if (this.#stage === "proceeding") {
       this.#isOver = true;
@@ -68,7 +69,12 @@ export class Shutdown {
     this.#stage = "proceeding";
     this.#context.isReportDue = true;
     if (held.length === 0) return;
+    this.#waitUntil(monoMs + LINGER_MS);
     const message = `this host shuts down although it is still the primary of ${held.join(", ")}: \`pointsman status\` says why nothing has taken over`;
     this.#context.warn("shutdown_as_primary", message);
+  }
+
+  #waitUntil(monoMs: number): void {
+    this.#untilMonoMs = Math.max(this.#untilMonoMs, monoMs);
   }
 }
