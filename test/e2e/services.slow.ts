@@ -341,6 +341,9 @@ scene("a shutdown moves the services first if it can, and always ends", LEASE_MS
     await host.run("systemctl cancel");
     await until("the services run again", () => host.hasProcesses("web.service"));
     await on.served(sites.primary);
+    await on.report("the witnesses have noticed", (report) =>
+      report.sites.every(({ verdict }) => verdict === "up"),
+    );
     await sites.type("resume", GROUP);
     await sites.settled();
   });
