@@ -56,7 +56,7 @@ function withRequests(plan: Plan): Plan {
   return { ...plan, cluster: { ...plan.cluster, requests: dice.pick(["only", "with_hooks"] as const) } };
 }
 
-/** In half of the small clusters with agents, hosts shut down in order: one at a time, or two at almost the same time. */
+/** In half of the small clusters with agents, hosts shut down in order, sometimes two at once. */
 function withShutdowns(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "shutdowns");
   const { agents, groups } = plan.cluster;

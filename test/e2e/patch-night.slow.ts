@@ -24,6 +24,7 @@ const WORKER = "worker.service";
 const ADDRESSES = `--serving ${MACHINES["web-a"][0]} --standby ${MACHINES["web-b"][0]}`;
 const RECEIVER_PORT = 9000;
 
+const RECEIVER = fileURLToPath(new URL("./harness/lab/receiver.js", import.meta.url));
 const built = (path: string) => fileURLToPath(new URL(`./harness/${path}.js`, import.meta.url));
 const enabled = (lines: string) => `[Service]\n${lines}\n[Install]\nWantedBy=multi-user.target`;
 
@@ -96,7 +97,7 @@ async function play(t: TestContext, lab: Lab, loss: string) {
   const network = lab.addClientMachine();
   const messages: { severity: string }[] = [];
   network
-    .spawnClient(process.execPath, [built("lab/receiver"), `${RECEIVER_PORT}`], {
+    .spawnClient(process.execPath, [RECEIVER, `${RECEIVER_PORT}`], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     })
     .on("message", (message: { severity: string }) => messages.push(message));

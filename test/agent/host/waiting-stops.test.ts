@@ -1,3 +1,4 @@
+/** Which `systemctl` commands the agent repeats during a shutdown. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { unitsStoppedBy } from "../../../src/agent/host/waiting-stops.js";

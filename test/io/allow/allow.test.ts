@@ -132,6 +132,8 @@ test("programs are started, and secrets read, only where the guard stands", () =
   assert.deepEqual(having(/"node:child_process"/), [
     // The programs of a database come from the agent's own file, here and below.
     "agent/database-guard.ts",
+    // It starts only `ip monitor`, with fixed arguments.
+    "agent/host/address-watch.ts",
     // It starts only this program.
     "agent/reload.ts",
     "config/load-in-child.ts",
