@@ -132,8 +132,11 @@ export class FaultPlayer {
   }
 }
 
-/** The witnesses that a fault affects. A configuration change only sends a request to one. */
+/**
+ * The witnesses that keep a fault from being healed. A configuration change only sends a request to one, and a host
+ * must boot again whichever witness has shut down with it.
+ */
 function witnessesOf(fault: Fault): string[] {
-  if (fault.kind === "apply") return [];
+  if (fault.kind === "apply" || fault.kind === "shutdown") return [];
   return Object.values(fault).filter((value) => typeof value === "string" && /^w-/.test(value)) as string[];
 }

@@ -168,8 +168,12 @@ async function conditionProblems({ Id, FragmentPath, DropInPaths }: Unit): Promi
   const text = await mustSucceed(["cat", "--", Id]);
   const conditions = text.match(/^(Condition|Assert)\w+=.*/gm) ?? [];
   if (conditions.length === 0) return [];
-  const { output } = await tryTool("systemd-analyze", ["condition", `--unit=${Id}`]);
+  const { exitCode, output } = await tryTool("systemd-analyze", ["condition", `--unit=${Id}`]);
   const problem = `would not start now (${conditions.join(", ")}), so a failover to this host would fail: meet the condition, unless a hook or an earlier unit does`;
-  // Before systemd 250, the command also fails because it has no --unit.
-  return /^(Conditions|Asserts) failed/m.test(output) ? [problem] : [];
+  if (exitCode === 0) return [];
+  if (/^(Conditions|Asserts) failed/m.test(output)) return [problem];
+  // Before systemd 250, the command has no --unit.
+  return [
+    `has conditions that could not be evaluated (${conditions.join(", ")}): make sure that they hold here, or a failover to this host would fail`,
+  ];
 }

@@ -7,7 +7,13 @@
 import type { SiteId } from "../base/ids.js";
 import { isLeased } from "../model/group.js";
 import type { Wanted } from "./approval.js";
-import { firstCandidate, type PolicyInput, shutdownOfSite, verdictOn } from "./candidates.js";
+import {
+  firstCandidate,
+  type PolicyInput,
+  shutdownOfSite,
+  verdictOn,
+  withoutStability,
+} from "./candidates.js";
 import { switchTo } from "./decisions.js";
 import { whyFenceWaits, whyPrimaryMayServe } from "./failsafe.js";
 import { budgetLeftMs } from "./limits.js";
@@ -31,8 +37,4 @@ export function moveBeforeShutdown(input: PolicyInput, primary: SiteId): Wanted 
   const to = firstCandidate(input, able).site ?? firstCandidate(withoutStability(input), able).site;
   if (to === null) return null;
   return { ...switchTo(input, "switchover", to, `site ${primary} is shutting down`), isForShutdown: true };
-}
-
-export function withoutStability(input: PolicyInput): PolicyInput {
-  return { ...input, group: { ...input.group, stabilityMs: 0 } };
 }

@@ -217,6 +217,11 @@ export function firstCandidate(
   return second ?? lastResort ?? { site: null, passed };
 }
 
+/** For a choice in which any site that is up counts as stable. */
+export function withoutStability(input: PolicyInput): PolicyInput {
+  return { ...input, group: { ...input.group, stabilityMs: 0 } };
+}
+
 /** Every site of the group is down in the majority's view. */
 export function isAllDown(input: PolicyInput): boolean {
   return input.group.sites.every(({ site }) => verdictOn(input, site).verdict === "down");

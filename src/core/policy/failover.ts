@@ -6,7 +6,6 @@ import { forceCommand } from "../model/database/text.js";
 import { isLastPlanFailed } from "../model/group.js";
 import { failoverHoldDownLeftMs, lastMoveAtMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";
-import { withoutStability } from "./before-shutdown.js";
 import {
   firstCandidate,
   isAllDown,
@@ -20,6 +19,7 @@ import {
   whyUnable,
   whyUnfit,
   whyUnrepaired,
+  withoutStability,
 } from "./candidates.js";
 import { allDown, stay, switchTo } from "./decisions.js";
 import { duration, siteBecause } from "./evidence-text.js";

@@ -13,7 +13,6 @@ import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";
 import type { Wanted } from "./approval.js";
-import { withoutStability } from "./before-shutdown.js";
 import {
   isHeardSince,
   type PolicyInput,
@@ -21,6 +20,7 @@ import {
   whyNotCandidate,
   whyNotUp,
   whyUnfit,
+  withoutStability,
 } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { budgetLeftMs } from "./limits.js";

@@ -382,6 +382,7 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
       command.because === undefined ? failedSitesAfter(state, group, plan, status) : group.failedSites,
     ...(status === "done" ? { notedCode: null } : {}),
     // The first grant, and a grant back to the same site, move nothing, so they start no hold-down.
+    // Nor does a shutdown move, which is no sign of flapping.
     ...(status === "done" && plan.from !== null && !plan.isForShutdown
       ? { lastSwitchAtMs: stamp.nowMs }
       : {}),

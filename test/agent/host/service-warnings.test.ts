@@ -7,7 +7,7 @@ import { serviceWarnings } from "../../../src/agent/host/service-warnings.js";
 import { readUnit } from "../../../src/agent/host/systemctl.js";
 import { scratchDirectory } from "../../support/directories.js";
 
-test("a systemd-analyze that lacks --unit says nothing about a condition", async (t) => {
+test("a systemd-analyze that cannot evaluate a condition calls it neither false nor fine", async (t) => {
   const bin = scratchDirectory(t, "analyze");
   process.env["PATH"] = bin;
   const install = (name: string, script: string): void =>
@@ -20,4 +20,5 @@ test("a systemd-analyze that lacks --unit says nothing about a condition", async
   };
   assert.match(await warnings("Conditions failed."), /would not start/);
   assert.doesNotMatch(await warnings("unrecognized option '--unit=w.service'"), /would not start/);
+  assert.match(await warnings("unrecognized option '--unit=w.service'"), /could not be evaluated/);
 });

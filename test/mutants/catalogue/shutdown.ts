@@ -21,7 +21,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "a shutdown move waits for stability",
     FIRST,
     "reboot in turn",
-    policy("before-shutdown", "stabilityMs: 0", "stabilityMs: input.group.stabilityMs"),
+    policy("candidates", "stabilityMs: 0", "stabilityMs: input.group.stabilityMs"),
   ],
   [
     "a shutdown move starts a hold-down",

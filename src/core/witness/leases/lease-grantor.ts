@@ -456,7 +456,7 @@ export class LeaseGrantor {
 
   /**
    * The agents' progress on their part of the running plan, as far as this leader knows. `mayPromisesRun`: whether a
-   * former failsafe membership may still be in use, given that the holders have shut down or not.
+   * former failsafe membership may still be in use; its argument says whether the holders have shut down.
    */
   evaluate(
     group: GroupConfig,
@@ -540,7 +540,7 @@ export class LeaseGrantor {
       const { incarnation, heardIndex = 0 } = record?.report ?? {};
       return (
         this.shutdownOf(agent) === "proceeding" &&
-        this.reportOf(agent, group)?.running !== true &&
+        this.reportOf(agent, group)?.running === false &&
         heardIndex >= (this.#ownIndex ?? Number.POSITIVE_INFINITY) &&
         [...(record?.seqs.keys() ?? [])].at(-1) === incarnation
       );
