@@ -102,6 +102,8 @@ export class MoveOutages {
       if (earlier?.plan?.epoch === plan.epoch && earlier.plan.status === "done") continue;
       if (client.ofMove === null && hasActed(plan)) {
         const { nowMs } = this.#world.agenda;
+        // An earlier outage may have ended since the last sample.
+        this.#sample(id, client);
         // A planned move counts from its first step, unless the witnesses could know of an earlier failure.
         if (
           !leavesFailedSite(plan) &&

@@ -660,7 +660,8 @@ export class Host {
         for (const jobs of this.databases.values()) jobs.cancel(effect.run);
         return;
       case "let_shut_down":
-        return this.#proceed?.();
+        // The stop must not begin before this step's other effects are performed.
+        return agenda.in(0, () => this.#proceed?.());
       case "publish":
         return;
     }
