@@ -1,9 +1,13 @@
 /** Which ports count as blocked. The listings have the form of ufw 0.36 and firewalld 1.3. */
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { readFirewalld } from "../../../src/cli/check/firewall/firewalld.js";
 import type { Inbound } from "../../../src/cli/check/firewall/rules.js";
 import { ufwOf } from "../../../src/cli/check/firewall/ufw.js";
+import { firewallWarnings } from "../../../src/cli/check/firewall/warnings.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 
 const PORT: Inbound = { protocol: "tcp", port: 7404, device: "eth0", users: "the other agents" };
 const PEERS = ["10.3.0.5"];
@@ -98,4 +102,17 @@ test("firewalld's command names the zone of the interface, and saves the port", 
   );
   assert.equal(await firewalldCommand(open + zone("work (active)", "interfaces: eth0")), both("work"));
   assert.equal(await firewalldCommand(open, zone("public")), `${add("public")} --permanent`);
+});
+
+test("a firewall whose command gives no answer is reported as unknown, not as absent", async (t) => {
+  const [folder, path] = [temporaryDirectory("ufw"), process.env["PATH"]];
+  t.after(() => {
+    process.env["PATH"] = path;
+    removeDirectory(folder);
+  });
+  process.env["PATH"] = folder;
+  const warnings = () => firewallWarnings(async () => [PORT], ["10.3.0.5:7400"]);
+  assert.deepEqual(await warnings(), []);
+  writeFileSync(join(folder, "ufw"), "#!/bin/sh\nkill -9 $$\n", { mode: 0o755 });
+  assert.match((await warnings())[0]?.problem ?? "", /unknown, because `ufw status verbose` was ended/);
 });

@@ -66,9 +66,15 @@ export function portWord({ protocol, port, lastPort = port }: Inbound, dash: str
   return `${port}${lastPort === port ? "" : dash + lastPort}/${protocol}`;
 }
 
-/** What a firewall's command prints. Null: it is not installed, is not running, or refuses this user. */
+/** A firewall's command gave no usable answer, so a port may be blocked. */
+export class UnreadFirewall extends Error {}
+
+/**
+ * What a firewall's command prints. Null: it is not installed, is not running, or refuses this user. Throws
+ * `UnreadFirewall`.
+ */
 export async function ask(...command: string[]): Promise<string | null> {
-  const { exitCode, outputCut, stdout } = await runCommand({
+  const { exitCode, signal, timedOut, outputCut, stdout } = await runCommand({
     command,
     configured: null,
     env: baseEnvironment({ LC_ALL: "C" }),
@@ -76,7 +82,11 @@ export async function ask(...command: string[]): Promise<string | null> {
     timeoutMs: SLOW_TOOL_MS_MAX,
     outputLimit: TOOL_OUTPUT_BYTES_MAX,
   });
-  return exitCode === 0 && !outputCut ? stdout : null;
+  const name = `\`${command.join(" ")}\``;
+  if (timedOut) throw new UnreadFirewall(`${name} did not answer in time`);
+  if (signal !== null) throw new UnreadFirewall(`${name} was ended by ${signal}`);
+  if (outputCut) throw new UnreadFirewall(`${name} printed too much`);
+  return exitCode === 0 ? stdout : null;
 }
 
 function hasPort(ports: string, port: number): boolean {

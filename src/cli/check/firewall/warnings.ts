@@ -6,11 +6,24 @@ import { addressesOf } from "../../../io/net/addresses-of.js";
 import { parseAddress } from "../../../protocol/transport/address.js";
 import { type HostFinding, warning } from "../finding.js";
 import { readFirewalld } from "./firewalld.js";
-import { type Inbound, portWord } from "./rules.js";
+import { type Inbound, portWord, UnreadFirewall } from "./rules.js";
 import { readUfw } from "./ufw.js";
 
 /** `findPorts` is called only if a firewall is active. `witnesses`: their peer addresses. */
 export async function firewallWarnings(
+  findPorts: () => Promise<readonly Inbound[]>,
+  witnesses: readonly string[],
+): Promise<HostFinding[]> {
+  try {
+    return await blockedPorts(findPorts, witnesses);
+  } catch (error) {
+    if (!(error instanceof UnreadFirewall)) throw error;
+    const remedy = "Check by hand that it admits the ports in docs/start/install.md";
+    return [warning("firewall", `its rules are unknown, because ${error.message}. ${remedy}`)];
+  }
+}
+
+async function blockedPorts(
   findPorts: () => Promise<readonly Inbound[]>,
   witnesses: readonly string[],
 ): Promise<HostFinding[]> {
