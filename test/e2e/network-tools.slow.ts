@@ -59,7 +59,7 @@ class Scene {
     const direct = this.#direct.get(this.standby);
     const known = direct?.visits().length;
     const decisions = (): Promise<string> =>
-      this.#lab.machine("c").run("pointsman history | grep -E ' decision ' | tail -1");
+      this.#lab.machine("c").run("pointsman history | grep -E ' decision ' | tail -1 | tr -s ' '");
     const before = await decisions();
     await body();
     const visits = await this.#lab.servedBy(this.primary);
