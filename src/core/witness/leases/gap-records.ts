@@ -49,6 +49,7 @@ interface Served {
 /** One run of an agent. */
 interface AgentRun {
   readonly report: AgentReport;
+  readonly firstHeardAtMonoMs: number;
   readonly heardAtMonoMs: number;
   /** When its clock read 0. */
   readonly startedAtMonoMs: number;
@@ -76,7 +77,8 @@ export class GapRecords {
     if (clockMs === undefined) return;
     const all = this.#runs.get(agent) ?? [];
     const known = all.find((one) => one.report.incarnation === incarnation);
-    const heard = { report, heardAtMonoMs, startedAtMonoMs: heardAtMonoMs - clockMs };
+    const firstHeardAtMonoMs = known?.firstHeardAtMonoMs ?? heardAtMonoMs;
+    const heard = { report, firstHeardAtMonoMs, heardAtMonoMs, startedAtMonoMs: heardAtMonoMs - clockMs };
     if (known === undefined) this.#runs.set(agent, [...all.filter(hasServed).slice(-1), heard]);
     else if (seq >= known.report.seq) {
       const driftMs = 2 * this.#grantor.terms.maxClockDrift * (heardAtMonoMs - known.heardAtMonoMs);
@@ -84,7 +86,9 @@ export class GapRecords {
       this.#runs.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
     }
     const run = this.#runs.get(agent)?.at(-1);
-    if (run?.report === report) this.#noteServing(report, run.startedAtMonoMs + clockMs);
+    // The first reports may have waited for a connection, and would make the agent's service seem to last longer.
+    const isClockKnown = heardAtMonoMs - firstHeardAtMonoMs >= this.#grantor.terms.renewEveryMs;
+    if (run?.report === report && isClockKnown) this.#noteServing(report, run.startedAtMonoMs + clockMs);
   }
 
   #noteServing({ agent, groups }: AgentReport, sentAtMonoMs: number): void {
