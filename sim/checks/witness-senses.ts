@@ -1,5 +1,6 @@
 /** What one process of a witness can know about a site, judged by its inputs and never by its conclusions. */
 import { type Epoch, epoch, type SiteId } from "../../src/core/base/ids.js";
+import { hostStatusOf } from "../../src/core/model/agents/agent-faults.js";
 import { agentsAt } from "../../src/core/model/agents/lease.js";
 import {
   type GroupConfig,
@@ -42,6 +43,8 @@ export class Senses {
     if (input.kind === "probed") this.#onProbed(input.target, input.result.kind);
     if (input.kind === "beat") this.#beatAtMs.set(input.name, this.#world.agenda.nowMs);
     if (input.kind !== "agent_report") return;
+    // A machine that may be a clone says nothing about the gate of the silent original.
+    if (hostStatusOf(this.process.witness?.state ?? {}, input.report) === "unconfirmed") return;
     for (const { group, data } of input.report.groups) {
       const key = `${input.report.agent} ${group}`;
       this.#reportedAtMs.set(key, this.#world.agenda.nowMs);
