@@ -169,13 +169,22 @@ export class ServiceParts {
 
   /** Another site that serves, while this witness's state may be too old to say where clients are sent. */
   #successor({ group, state, site, verdict }: Place): SiteId | undefined {
-    // Without a leader, a running plan may have moved the traffic unnoticed. One that has ended needs a new epoch.
-    const knownEpoch = verdict === undefined && runningPlan(state) !== null ? 0 : state.lastEpoch;
+    // A running plan may have moved the traffic unnoticed. One that has ended needs a new epoch.
+    const mayHaveMoved = runningPlan(state) !== null && (verdict === undefined || this.#isBehind(group));
+    const knownEpoch = mayHaveMoved ? 0 : state.lastEpoch;
     return group.sites.find(
       (other) =>
         other.site !== site &&
         this.#claimsAt(group, other.site).some(({ serving }) => serving !== null && serving > knownEpoch),
     )?.site;
+  }
+
+  /** An agent has heard of later entries: a leader that cannot hear this witness sends it only heartbeats. */
+  #isBehind(group: GroupConfig): boolean {
+    const { state, isLeader } = this.#context;
+    const isAhead = (agent: string): boolean =>
+      (this.#heard.get(agent)?.report.heardIndex ?? 0) > state.appliedIndex;
+    return !isLeader && group.sites.some(({ site }) => agentsAt(group, site).some(isAhead));
   }
 
   /** Without a failsafe, only the leader renews a lease, and the kernel shuts the gate of an agent that has died. */
