@@ -1,6 +1,6 @@
 /**
- * Follows docs/guides/mysql.md and redis.md with their own code blocks, and with those of postgresql.md that they refer
- * to: real systemd, the supplied agent unit, and Debian's packages.
+ * Follows docs/guides/database-files.md for MySQL, MariaDB and Redis, and tests a failover as postgresql.md does:
+ * real systemd, the supplied agent unit, and Debian's packages.
  */
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
@@ -24,9 +24,10 @@ function blocksOf(guide: string): string[] {
   return [...text.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, block = ""]) => block);
 }
 
-const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = ""] = blocksOf("postgresql").slice(6);
-const [OPTIONS = "", GRANTS = "", MYSQL_KEYS = "", ...MORE_MYSQL] = blocksOf("mysql");
-const [REDIS_OPTIONS = "", REDIS_KEYS = "", ...MORE_REDIS] = blocksOf("redis");
+const [UNITS = "", CHECK = "", ...OWN] = blocksOf("database-files").slice(6);
+const [OPTIONS = "", GRANTS = "", MYSQL_KEYS = "", REDIS_OPTIONS = "", REDIS_KEYS = "", ...MORE] = OWN;
+const [KILL = "", MOVE_BACK = ""] = blocksOf("postgresql");
+const UNTESTED = [...MORE, ...blocksOf("mysql"), ...blocksOf("redis")];
 const MYSQL_BIN = PRODUCTS.mysql.versions["8.4"];
 
 interface Product {
@@ -158,7 +159,7 @@ async function settled(product: Product, on: Deployment, primary: HostName, row:
 for (const [name, product] of Object.entries({ Redis: REDIS, MariaDB: MARIADB, MySQL: MYSQL })) {
   const skip = skipTickets() || skipWithoutSystemd() || skipWithout(product.program);
   test(`the guide leads ${name} to a failover and back`, { skip, timeout: 600_000 }, async (t) => {
-    assert.deepEqual([...MORE_MYSQL, ...MORE_REDIS], [], "these blocks are not tested");
+    assert.deepEqual(UNTESTED, [], "these blocks are not tested");
     await withDeployment(
       {
         root: THIS,

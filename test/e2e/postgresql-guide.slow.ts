@@ -1,6 +1,6 @@
 /**
- * Follows docs/guides/postgresql.md with its own code blocks: real systemd, the supplied agent unit, and Debian's
- * layout.
+ * Follows docs/guides/database-files.md and postgresql.md with their code blocks: real systemd, the supplied agent
+ * unit, and Debian's layout.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -23,16 +23,16 @@ const CONF = "/etc/postgresql/15/main/postgresql.conf";
 const AGENT_FILE = "/etc/pointsman/agent.yaml";
 /** An agent must restart within a lease, even on a busy machine. */
 const LEASE_MS = 8000;
+const read = (guide: string): string => readFileSync(join(THIS, `docs/guides/${guide}.md`), "utf8");
 /** With the lab's addresses. */
-const GUIDE = readFileSync(join(THIS, "docs/guides/postgresql.md"), "utf8")
+const GUIDE = (read("database-files").replace(/^## MySQL.*/ms, "") + read("postgresql"))
   .replace(/10\.(\d)\.0\.10/g, "10.0.$1.1")
   .replaceAll("192.0.2.10", VIP)
   .replaceAll("eth0", "lan0");
 const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
 const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATA = "", DATABASE = "", ...REST] = BLOCKS;
 const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
-const DISCARD =
-  /^pointsman rejoin .*/m.exec(readFileSync(join(THIS, "docs/guides/databases.md"), "utf8"))?.[0] ?? "";
+const DISCARD = /^pointsman rejoin .*/m.exec(read("databases"))?.[0] ?? "";
 
 /** What installing the package leaves, and a way in for the test's client. */
 const INSTALL = `rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass

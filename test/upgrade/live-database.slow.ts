@@ -30,7 +30,9 @@ const sql = (host: Machine, query: string): Promise<string> =>
 
 /** The code blocks of the installed package's guide, with the lab's addresses. */
 async function guideOn(machine: Machine): Promise<string[]> {
-  const guide = (await machine.run("cat /usr/share/doc/pointsman/docs/guides/postgresql.md"))
+  // Up to 0.4.0, the setup from files is part of the guide to PostgreSQL.
+  const show = "cat database-files.md 2>/dev/null || cat postgresql.md";
+  const guide = (await machine.run(`cd /usr/share/doc/pointsman/docs/guides; ${show}`))
     .replaceAll("10.3.0.10", MACHINES.c[0])
     .replaceAll("192.0.2.10", VIP)
     .replaceAll("eth0", "eth1");
