@@ -95,7 +95,7 @@ test("the README and the manual stay short enough to read", () => {
   const words = (files: readonly string[]): number => found(files, /(\S+)/g).length;
   const manual = DOCUMENTS.filter((file) => /^docs\/(?!reference|internals)/.test(file));
   assert.ok(words(["README.md"]) <= 900, `the README has ${words(["README.md"])} words`);
-  assert.ok(words(manual) <= 35_000, `the manual has ${words(manual)} words`);
+  assert.ok(words(manual) <= 34_000, `the manual has ${words(manual)} words`);
 });
 
 test("every npm script that a file names exists, and so does the program named after it", () => {
