@@ -57,9 +57,9 @@ export function createLog(options: LogOptions): Log {
     isPretty ? prettyStream(output) : jsonStream(output),
   );
   // Pino formats the bindings of the first logger only; children inherit this method from it.
-  const { child } = log;
+  const child: (this: Log, bindings: Record<string, unknown>, options?: object) => unknown = log.child;
   log.child = function (this: Log, bindings, options) {
-    return child.call(this, loggable(bindings) as typeof bindings, options);
+    return child.call(this, loggable(bindings), options);
   } as Log["child"];
   return log;
 }
