@@ -22,6 +22,7 @@ import type { TlsEndpoint } from "../io/tls/certificate-policy.js";
 import { TlsPins } from "../io/tls/pins.js";
 import { warnOfCommands } from "../runtime/command-warnings.js";
 import { codeOf, logFailure, messageOf } from "../runtime/failure.js";
+import { warnOfNode } from "../runtime/node-warning.js";
 import { sleepClock } from "../runtime/sleep-clock.js";
 import { openAgentTls, watchFiles } from "../runtime/tls.js";
 import { formatProblem } from "../schema/problem.js";
@@ -118,6 +119,8 @@ export async function startAgent(
   const { cluster, agent, site, groups, dataDir, warnings = [] } = config;
   for (const problem of warnings) log.warn({ code: problem.code }, formatProblem(problem));
   warnOfCommands(groups.flatMap(commandsOfAgent), log);
+  // The witness around it has said so already.
+  if (config.inWitness !== true) warnOfNode(log);
   const members = await loadMembers(config);
   const current = { ...config, groups: withWitnesses(groups, (members ?? config).witnesses) };
   const host = new LinuxHost(current, (group, error) =>

@@ -15,6 +15,7 @@ import { failsafeLines } from "./failsafe.js";
 import { groupFindings, isEmpty } from "./findings.js";
 import { lastLed, renderOwnProbes } from "./leaderless.js";
 import { renderMatrix } from "./matrix.js";
+import { runtimeWarnings } from "./node-weakness.js";
 import { observedOf } from "./observing.js";
 import { type Alike, overviewOf } from "./overview.js";
 import { renderPlan } from "./plan.js";
@@ -96,7 +97,9 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
     "",
     headline(status, paint),
     ...tlsLines(status.tls, paint),
-    ...clusterWarnings(status).map((warning) => paint.yellow(`! ${warning}`)),
+    ...[...clusterWarnings(status), ...runtimeWarnings(status.runtimes)].map((warning) =>
+      paint.yellow(`! ${warning}`),
+    ),
   ];
 }
 

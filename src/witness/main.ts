@@ -35,6 +35,7 @@ import { ANY_SITE } from "../protocol/transport/agent-inbound.js";
 import { openTransport } from "../protocol/transport/transport.js";
 import { warnOfCommands } from "../runtime/command-warnings.js";
 import { EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure } from "../runtime/failure.js";
+import { warnOfNode } from "../runtime/node-warning.js";
 import { boottimeClock } from "../runtime/sleep-clock.js";
 import { type Closer, closeAll, onStopSignal } from "../runtime/stop.js";
 import { reportTls, watchFiles } from "../runtime/tls.js";
@@ -156,8 +157,7 @@ async function load(
   if (cluster === undefined) return refuse("does not name the cluster: add `cluster`, or give --config");
   if ((local.cluster ?? cluster) !== cluster)
     return refuse(`names cluster ${local.cluster}, but ${configFile} names ${cluster}`);
-  const weakness = http2Weakness(process.versions);
-  if (weakness !== null) log.warn({ code: "node_http2" }, weakness);
+  warnOfNode(log);
   const loaded = { identity: { cluster, witness }, localFile, local, own: own ?? null };
   if (agentFile === undefined) return { ...loaded, agent: null };
   const agent = await loadInChild("agent", agentFile);
@@ -242,24 +242,6 @@ async function settingsOf(
     config.tls && new TlsFiles({ directory, kind: "witness", id: self.id, isOptional: false, log });
   await files?.read();
   return files?.current === null ? null : { config, hash, self, applied: [], files };
-}
-
-/**
- * Why this Node should not serve a port that untrusted clients can reach, or null. A few malformed bytes can crash its
- * HTTP/2 library, and the whole process with it (CVE-2026-27135; fixed in nghttp2 1.68.1).
- */
-export function http2Weakness({
-  nghttp2 = "",
-  node,
-}: {
-  readonly nghttp2?: string | undefined;
-  readonly node: string;
-}): string | null {
-  const [major = 0, minor = 0, patch = 0] = nghttp2.split(".").map(Number);
-  const isFixed = major > 1 || (major === 1 && (minor > 68 || (minor === 68 && patch >= 1)));
-  return isFixed
-    ? null
-    : `Node ${node} has a vulnerability that lets anyone who can reach a port of this witness crash it (CVE-2026-27135): use a newer one, such as the latest Node 24, or let only the other witnesses, agents and operators through the firewall`;
 }
 
 /** Starts everything, and waits for the end; resolves with the exit code. `closers` close what was opened. */

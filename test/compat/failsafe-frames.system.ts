@@ -57,3 +57,13 @@ test("0.2.0 reads each new frame as if the failsafe were not in it", {
   });
   fc.assert(property, { numRuns: scaled(2000) });
 });
+
+test("0.2.0 accepts a hello that names its Node.js", { skip: skipWithoutHistory(RELEASE) }, async () => {
+  const both = { cluster: "acme", to: "w-a", incarnation: 1, ...peer.NODE_VERSIONS };
+  const ofWitness = { ...both, protocol: peer.PROTOCOL_VERSION, from: "w-b", disk: "disk" };
+  const ofAgent = { ...both, protocol: stream.AGENT_PROTOCOL, agent: "a", site: "a" };
+  const frame = peer.encodeFrame({ seq: 0, sentMs: 1, body: { kind: "hello", hello: ofWitness } });
+  assert.equal((await released<typeof peer>("frame.js")).decodeFrame(frame).kind, "ok");
+  const agentFrame = stream.encodeAgentFrame({ sentMs: 1, body: { kind: "hello", hello: ofAgent } });
+  assert.equal((await released<typeof stream>("agent-stream.js")).decodeAgentFrame(agentFrame).kind, "ok");
+});

@@ -138,7 +138,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "node_http2",
-        "anybody who reaches the witness's ports can crash this version of Node (CVE-2026-27135): use a newer one, or a firewall",
+        "anybody who reaches the ports of this witness or agent can crash its Node.js: use [a newer one](reference/security.md#advisories-of-dependencies), or a firewall",
       ],
       [
         "stranger",

@@ -324,12 +324,22 @@ export interface StatusReport {
   readonly tls?: TlsReport;
   /** Also added by the process: the path of this witness's file, if that lists none of the other witnesses. */
   readonly loneFile?: string;
+  /** Likewise: this witness, and the witnesses and agents connected to it. Older releases are missing. */
+  readonly runtimes?: readonly RuntimeReport[];
   /** Absent: the configuration has no `notify`. */
   readonly receivers?: readonly ReceiverReport[];
   /** The sites under maintenance. Absent: none. */
   readonly maintenance?: readonly Maintenance[];
   /** Absent: no filter was given, or the witness is of an older release and ignored it. */
   readonly selection?: StatusSelection;
+}
+
+/** The versions of the Node.js that a process runs on, and of its HTTP/2 library. */
+export interface RuntimeReport {
+  /** `witness/NAME` or `agent/NAME`. */
+  readonly name: string;
+  readonly node: string;
+  readonly nghttp2?: string;
 }
 
 export interface MovesReport {

@@ -13,6 +13,7 @@ import type {
   GroupReport,
   MovesReport,
   PolicyStatus,
+  RuntimeReport,
   StatusReport,
   StatusSelection,
   WithheldMove,
@@ -358,6 +359,9 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   groups: list(groupReport),
   tls: optional(tlsReport),
   loneFile: optional(string),
+  runtimes: missingIfEmpty(
+    list(message<RuntimeReport>({ name: string, node: string, nghttp2: optional(string) })),
+  ),
   receivers: receiverReports,
   maintenance: missingIfEmpty(
     list(

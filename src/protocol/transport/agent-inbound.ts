@@ -59,7 +59,7 @@ export interface AgentInboundOptions {
   /** A hello in the name of a configured agent was refused. `why` has none of the caller's own text. */
   readonly onRefused?: ((agent: string, why: string) => void) | undefined;
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
-  readonly authorize: (remote: string, name: string, trusts?: string) => TlsRefusal | null;
+  readonly authorize: (remote: string, name: string, hello: AgentHello) => TlsRefusal | null;
   /** The TCP connection from that address belongs to an agent, and has just delivered a frame. */
   readonly onAlive: (remote: string) => void;
 }
@@ -426,7 +426,7 @@ class InboundAgentStream {
       return;
     }
     const refusal =
-      this.#inbound.options.authorize(this.#remote, `agent/${body.hello.agent}`, body.hello.trusts) ??
+      this.#inbound.options.authorize(this.#remote, `agent/${body.hello.agent}`, body.hello) ??
       this.#inbound.validateHello(body.hello);
     const { agent } = body.hello;
     const { siteOf, quiet } = this.#inbound.options;

@@ -19,6 +19,7 @@ import {
   encodeAgentFrame,
   type WitnessFrame,
 } from "./wire/agent-stream.js";
+import { NODE_VERSIONS } from "./wire/frame.js";
 
 /** Room for forty CAs; a longer list could make the hello too large to be accepted. */
 const TRUSTS_CHARS = FIRST_FRAME_BYTES / 2;
@@ -84,7 +85,7 @@ export class AgentLink {
     this.#context = context;
     this.#options = options;
     this.#openedMs = nowMs();
-    const hello = { ...self, protocol: AGENT_PROTOCOL, to: options.peer };
+    const hello = { ...self, ...NODE_VERSIONS, protocol: AGENT_PROTOCOL, to: options.peer };
     this.#pool = new ConnectionPool(
       {
         method: {

@@ -46,7 +46,7 @@ export interface InboundOptions {
   readonly quiet: RateLimitedLog;
   readonly onArrival: (origin: Origin, body: ArrivedBody, seq: number) => void;
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
-  readonly authorize: (remote: string, name: string) => TlsRefusal | null;
+  readonly authorize: (remote: string, name: string, hello: Hello) => TlsRefusal | null;
   /** The TCP connection from that address belongs to a peer, and has just delivered a frame. */
   readonly onAlive: (remote: string) => void;
 }
@@ -217,7 +217,8 @@ class InboundStream {
 
   #onHello(hello: Hello, frame: Frame): void {
     const { streamsPerPeer, onAlive, authorize } = this.#inbound.options;
-    const verdict = authorize(this.#remote, `witness/${hello.from}`) ?? this.#inbound.validateHello(hello);
+    const verdict =
+      authorize(this.#remote, `witness/${hello.from}`, hello) ?? this.#inbound.validateHello(hello);
     if (!(verdict instanceof Sender)) {
       this.refuse(verdict.reason, verdict.what);
       return;

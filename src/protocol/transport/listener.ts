@@ -25,13 +25,18 @@ const STREAMS_PER_CONNECTION = 4;
 /** Interval for resolving the witnesses' host names again. Unit: ms. */
 const LOOKUP_MS = 10_000;
 
+/** What a hello says about its sender, for `status`. */
+export interface SelfReport {
+  readonly trusts?: string | undefined;
+  readonly node?: string | undefined;
+  readonly nghttp2?: string | undefined;
+}
+
 /** A witness or an agent that is connected. */
-export interface ConnectedMachine {
+export interface ConnectedMachine extends SelfReport {
   /** `KIND/NAME`. */
   readonly name: string;
   readonly proof: Proof;
-  /** As in an agent's hello. */
-  readonly trusts?: string | undefined;
 }
 
 interface Incoming {
@@ -39,7 +44,7 @@ interface Incoming {
   readonly proof: Proof;
   /** The `KIND/NAME` that it may act as; null before its hello. */
   name: string | null;
-  trusts?: string | undefined;
+  said?: SelfReport;
   /** Null until a hello on it is accepted. */
   lastFrameMs: number | null;
 }
@@ -132,17 +137,18 @@ export class Listener {
   }
 
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
-  authorize(remote: string, name: string, trusts?: string): TlsRefusal | null {
+  authorize(remote: string, name: string, { trusts, node, nghttp2 }: SelfReport = {}): TlsRefusal | null {
     const incoming = this.#incoming.get(remote);
     const refusal = this.#refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
-    if (refusal === null && incoming !== undefined) Object.assign(incoming, { name, trusts });
+    if (refusal === null && incoming !== undefined)
+      Object.assign(incoming, { name, said: { trusts, node, nghttp2 } });
     return refusal;
   }
 
   /** One for each connection whose hello was accepted. */
   get machines(): ConnectedMachine[] {
-    return [...this.#incoming.values()].flatMap(({ name, proof, trusts, lastFrameMs }) =>
-      name === null || lastFrameMs === null ? [] : [{ name, proof, trusts }],
+    return [...this.#incoming.values()].flatMap(({ name, proof, said, lastFrameMs }) =>
+      name === null || lastFrameMs === null ? [] : [{ name, proof, ...said }],
     );
   }
 

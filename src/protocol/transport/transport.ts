@@ -31,14 +31,14 @@ import type { AskToLeave } from "./agent-inbound.js";
 import { AgentInbound, type AgentInboundOptions } from "./agent-inbound.js";
 import { type RefusalReason, TransportError } from "./errors.js";
 import { type ArrivedBody, Inbound } from "./inbound.js";
-import { type ConnectedMachine, Listener } from "./listener.js";
+import { type ConnectedMachine, Listener, type SelfReport } from "./listener.js";
 import { RateLimitedLog } from "./log.js";
 import { PeerLink } from "./peer-link.js";
 import { IncomingSnapshots, type Origin } from "./snapshot-in.js";
 import type { SnapshotProgress } from "./snapshot-out.js";
 import { type TransportTiming, transportTiming } from "./timing.js";
 import { AGENT_STREAM_PATH } from "./wire/agent-stream.js";
-import { encodeFrame, PROTOCOL_VERSION, STREAM_PATH } from "./wire/frame.js";
+import { encodeFrame, NODE_VERSIONS, PROTOCOL_VERSION, STREAM_PATH } from "./wire/frame.js";
 import { offerMessage } from "./wire/snapshot.js";
 
 export interface TransportOptions {
@@ -246,8 +246,8 @@ class GrpcTransport implements Transport {
       staleMs: this.#limits.staleMs,
       nowMs: this.#nowMs,
       quiet: this.#quiet,
-      authorize: (remote: string, name: string, trusts?: string) =>
-        this.#listener.authorize(remote, name, trusts),
+      authorize: (remote: string, name: string, said: SelfReport) =>
+        this.#listener.authorize(remote, name, said),
       onAlive: (remote: string) => this.#listener.onAlive(remote),
     };
     this.#inbound = new Inbound({
@@ -480,7 +480,11 @@ function usable(peer: WitnessId, addresses: readonly string[], log: StructuredLo
 function helloFrame(options: TransportOptions, to: WitnessId, nowMs: number): Buffer {
   const { cluster, self: from, incarnation, disk } = options;
   const hello = { protocol: PROTOCOL_VERSION, cluster, from, to, incarnation, disk, logVersion: LOG_VERSION };
-  return encodeFrame({ seq: 0, sentMs: nowMs, body: { kind: "hello", hello } });
+  return encodeFrame({
+    seq: 0,
+    sentMs: nowMs,
+    body: { kind: "hello", hello: { ...hello, ...NODE_VERSIONS } },
+  });
 }
 
 function checkOptions({ self, disk, incarnation, peers, heartbeatMs, listen }: TransportOptions): void {

@@ -11,11 +11,18 @@
  * A forwarded write enters the leader through `refuseForwarded`. It needs only the first stage, because the follower
  * runs the others.
  */
-import type { AdminRequest, AdminResponse, ExerciseRequest, Refusal } from "../../core/model/admin.js";
+import type {
+  AdminRequest,
+  AdminResponse,
+  ExerciseRequest,
+  Refusal,
+  RuntimeReport,
+} from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import type { PeerMessage } from "../../core/witness/contract.js";
 import type { Logins } from "../../io/tls/logins.js";
 import type { Transport } from "../../protocol/transport/transport.js";
+import { NODE_VERSIONS } from "../../protocol/transport/wire/frame.js";
 import { reportTls } from "../../runtime/tls.js";
 import type { LoneFile } from "../config/lone-file.js";
 import { checkPlan, checkSwitchover, type SwitchoverPreflight } from "../preflight/switchover.js";
@@ -106,17 +113,25 @@ function revocationFacts({ runtime, logins, drivers: { transport } }: PipelinePa
   };
 }
 
-/** Adds the state of TLS to a status, and that of the file, because the core knows nothing about either. */
+/** Adds the state of TLS to a status, that of the file, and the runtimes, because the core knows none of these. */
 export function withTls(
   response: AdminResponse,
   { config, logins, drivers, runtime, loneFile }: PipelineParts,
 ): AdminResponse {
   if (response.kind !== "status") return response;
+  const machines = drivers.transport.machines();
+  const runtimes = new Map<string, RuntimeReport>();
+  for (const { name, node, nghttp2 } of [
+    { name: `witness/${response.status.witness}`, ...NODE_VERSIONS },
+    ...machines,
+  ])
+    if (node !== undefined) runtimes.set(name, { name, node, ...(nghttp2 !== undefined && { nghttp2 }) });
   return {
     kind: "status",
     status: {
       ...response.status,
-      tls: reportTls(config, logins, drivers.transport.machines(), runtime.state().config ?? config),
+      tls: reportTls(config, logins, machines, runtime.state().config ?? config),
+      runtimes: [...runtimes.values()],
       ...(loneFile?.path !== undefined && { loneFile: loneFile.path }),
     },
   };

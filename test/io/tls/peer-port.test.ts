@@ -206,6 +206,7 @@ test("removing a CA closes the connections that it let in, but another cluster's
       .map(({ name }) => name)
       .join();
   await until("both have two connections", () => w2.transport.machines().length === 4);
+  for (const { node } of w2.transport.machines()) assert.equal(node, process.versions.node);
   const now = performance.now.bind(performance);
   let skippedMs = 0;
   t.mock.method(performance, "now", () => now() + skippedMs);

@@ -32,7 +32,7 @@ import {
 } from "../../protobuf/codec.js";
 import { hasTooManyFields } from "../field-count.js";
 import { agentReply, agentReport, departure, panelMessage } from "./agent.js";
-import { type Ack, clockMs, type Decoded, decodeWire } from "./frame.js";
+import { type Ack, clockMs, type Decoded, decodeWire, type NodeVersions } from "./frame.js";
 import { incarnation, name, text, witness } from "./text.js";
 import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
 
@@ -44,7 +44,7 @@ export const DIRECT_STREAM_PATH = "/pointsman.v1.AgentTransport/Direct";
 export const AGENT_PROTOCOL = 1;
 
 /** The first frame of each stream, which identifies both sides. */
-export interface AgentHello {
+export interface AgentHello extends NodeVersions {
   readonly protocol: number;
   readonly cluster: string;
   readonly agent: string;
@@ -125,6 +125,8 @@ const hello = message<AgentHello>({
   to: name,
   incarnation,
   trusts: optional(string),
+  node: optional(name),
+  nghttp2: optional(name),
 });
 
 const planLines = list(text, LEAVE_LINES_MAX);

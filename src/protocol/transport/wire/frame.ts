@@ -71,8 +71,20 @@ const SENT_TAG = (2 << 3) | 1;
 /** The tag and seven bytes of seven bits: below 2^49, which no incarnation reaches. */
 const SEQ_BYTES = 8;
 
+/** The versions of the sender's Node.js, and of its HTTP/2 library. Absent: an older release. */
+export interface NodeVersions {
+  readonly node?: string;
+  readonly nghttp2?: string;
+}
+
+/** Those of this process. */
+export const NODE_VERSIONS: NodeVersions = {
+  node: process.versions.node,
+  ...(process.versions["nghttp2"] && { nghttp2: process.versions["nghttp2"] }),
+};
+
 /** The first frame of each stream, which identifies both sides. */
-export interface Hello {
+export interface Hello extends NodeVersions {
   readonly protocol: number;
   readonly cluster: string;
   readonly from: string;
@@ -125,6 +137,8 @@ const hello = checked(
     // Protocol 1 has no disk field. Its hello is still decoded, so that it can be refused for the right reason.
     disk: { encode: name.encode, decode: (wire) => (wire === undefined ? "" : name.decode(wire)) },
     logVersion: zeroIfMissing(0, count),
+    node: optional(name),
+    nghttp2: optional(name),
   }),
   ({ protocol, disk }) =>
     protocol >= OLDEST_PROTOCOL && disk === "" ? "does not identify the sender's disk" : null,
