@@ -40,6 +40,8 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
       transcriptsOf("operate/leave").some((block) => block.some(({ line }) => line === leave)),
       "add-leave.slow.ts types it",
     );
+    // upgrade/rpm.slow.ts installs the RPM; the lab has no dnf.
+    pages.take("install", "dnf install");
     const own = lab.machine("d");
     const isGone = (): Promise<string> => own.run("! command -v pointsman");
 
@@ -73,13 +75,32 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
       await bringCheckout(own);
       await pages.type(own, "install", "systemd/install");
       assert.equal(await own.run("runuser -u pointsman -- pointsman --version"), VERSION);
-      await own.run("systemctl cat pointsman@w-a");
+      // The path of RHEL's sudo, which has its Node.js.
+      const asOnRhel =
+        "ln -s /usr/local/bin/node /sbin; PATH=/sbin:/bin:/usr/sbin:/usr/bin pointsman --version";
+      assert.equal(await own.run(asOnRhel), VERSION);
+      await own.run("rm /sbin/node; systemctl cat pointsman@w-a");
       await pages.type(own, "install", "npm uninstall");
       await isGone();
+      await own.run("test ! -L /usr/bin/pointsman");
       await own.type("npm pack --silent --ignore-scripts").succeeds();
       await pages.type(own, "install", "npm install", { VERSION });
       assert.equal(await own.run("pointsman --version"), VERSION);
       await pages.type(own, "install", "npm uninstall");
+    });
+
+    await act(t, "the packages are built, with a warning if nodejs.org is out of reach", async () => {
+      // The lab has no network, so it gets this machine's downloads of the older Node.js.
+      const cache = here("bash -c '. .ci/release/common; echo $cache'").toString().trim();
+      here(`bash -ec '.ci/release/node "$0"; rm -r "$0"' "$(mktemp -d)"`);
+      own.write("/tmp/node.tar", here(`cd '${cache}'; tar -c *.conda`));
+      await own.run(
+        "mkdir -p /root/.cache/pointsman-release; tar -xf /tmp/node.tar -C /root/.cache/pointsman-release",
+      );
+      assert.match(await pages.type(own, "install", "npm run packages"), /WARNING: the bundled Node\.js/);
+      await own.run(
+        `cd /root/dist/packages; ls pointsman_${VERSION}_amd64.deb pointsman-${VERSION}.x86_64.rpm`,
+      );
     });
 
     await act(t, "the demo fails over, attended or not", async () => {
