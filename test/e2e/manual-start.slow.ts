@@ -97,7 +97,11 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
       await own.run(
         "mkdir -p /root/.cache/pointsman-release; tar -xf /tmp/node.tar -C /root/.cache/pointsman-release",
       );
-      assert.match(await pages.type(own, "install", "npm run packages"), /WARNING: the bundled Node\.js/);
+      const build = "npm run packages";
+      const printed = await pages.type(own, "install", build, {
+        [build]: `NODEJS_ORG_MIRROR=http://127.0.0.1:1 ${build}`,
+      });
+      assert.match(printed, /older build takes its place/);
       await own.run(
         `cd /root/dist/packages; ls pointsman_${VERSION}_amd64.deb pointsman-${VERSION}.x86_64.rpm`,
       );

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { nodeWeakness } from "../../src/text/node-weakness.js";
 import { act } from "../e2e/harness/act.js";
 import { NAME } from "../e2e/harness/lab/addresses.js";
 import { Lab, skipLab } from "../e2e/harness/lab/lab.js";
@@ -15,8 +16,7 @@ import { scratchDirectory } from "../support/directories.js";
 import { skipWithout } from "../support/programs.js";
 import { pack, THIS } from "./packages.js";
 
-const [INIT = [], JOIN = []] = transcriptsOf("start/first-cluster");
-const AGENT = "a# pointsman invite agent --site a\nweb-a# sudo pointsman join …";
+const [INIT = [], JOIN = [], , AGENTS = []] = transcriptsOf("start/first-cluster");
 const OPTIONS = { skip: skipLab() || skipWithout("/usr/bin/rpmbuild"), timeout: 1_200_000 };
 const ALL_COMPLETE = /(?:\b(?:complete|leads)\b.*){3}/s;
 const ONLY_IN_OLD = "/usr/lib/pointsman/package/only-in-old";
@@ -74,10 +74,12 @@ test("the RPM installs, upgrades a running cluster, and is erased", OPTIONS, (t)
       assert.equal(await c.run("systemctl list-units --no-legend 'pointsman*'"), "");
     });
 
-    await act(t, "three witnesses and an agent run from it", async () => {
+    await act(t, "three witnesses and an agent run from it, beside an agent from the .deb", async () => {
       await play(lab, [...INIT, ...JOIN]);
       await a.shows("members", ALL_COMPLETE);
-      await play(lab, commandsOf(AGENT));
+      await play(lab, [...AGENTS, ...commandsOf("a# pointsman enable shop --approve")]);
+      // The old RPM has conda-forge's Node.js, which is weak until node.lock has a current one.
+      if (nodeWeakness(await web.run("cat /usr/lib/pointsman/node/VERSION")) === null) return;
       await a.shows("status --verbose", /^! agent\/a, .*witness\/w-c: Node\.js .*\[node_http2\]$/m);
       await web.run("journalctl -u pointsman-agent | grep node_http2");
     });
