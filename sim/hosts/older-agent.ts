@@ -21,7 +21,7 @@ export function olderReply(reply: AgentReply): AgentReply {
     ...reply,
     groups: reply.groups.map(({ floor: _, panel: __, requestsMs: ___, ...group }) => ({
       ...group,
-      orders: group.orders.map(({ isSole: _isSole, ...order }) => order),
+      orders: group.orders.map(({ isSole: _isSole, leavesDownSite: _isDown, ...order }) => order),
     })),
   };
 }

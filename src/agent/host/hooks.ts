@@ -5,6 +5,7 @@
 
 import type { HostConfig } from "../../config/host-config.js";
 import type { HookOrder } from "../../core/agent/contract.js";
+import { leavesFailedSite } from "../../core/model/primary-checks.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { done } from "../../io/outcome.js";
 import { runHookProgram } from "../../kinds/hook.js";
@@ -47,6 +48,8 @@ export function runWithFacts(
     step: order.name,
     attempt: order.attempt,
     kind: plan?.kind ?? null,
+    // A forced failover has the kind `switchover`.
+    fromDown: plan !== null && plan.kind !== "rehearsal" && leavesFailedSite(plan),
     idempotencyKey: `${order.group}:${order.epoch}:${plan?.kind === "rehearsal" ? plan.kind : order.name}`,
     agent: config.agent,
     site: config.site,
@@ -64,6 +67,7 @@ export function runWithFacts(
       POINTSMAN_STEP: facts.step,
       POINTSMAN_ATTEMPT: String(facts.attempt),
       POINTSMAN_KIND: facts.kind ?? "",
+      POINTSMAN_FROM_DOWN: String(facts.fromDown),
       POINTSMAN_IDEMPOTENCY_KEY: facts.idempotencyKey,
       POINTSMAN_AGENT: facts.agent,
       POINTSMAN_SITE: facts.site,

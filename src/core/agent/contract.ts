@@ -243,6 +243,7 @@ export interface HookOrder {
     readonly from: string | null;
     readonly to: string;
     readonly reason: string;
+    readonly leavesDownSite?: boolean;
   } | null;
   readonly deadlineMs: number;
   /** Only for a group with a database here: the source's last reading, if any, and the synced sites. */

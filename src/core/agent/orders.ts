@@ -90,14 +90,14 @@ export class Orders {
       }
       return null;
     }
-    const { key, plan, from, to, reason, deadlineMs } = order;
+    const { key, plan, from, to, reason, deadlineMs, leavesDownSite } = order;
     if (deadlineMs === 0) {
       this.#ended = { key, outcome: NO_HOOK };
       this.#context.isReportDue = true;
       return null;
     }
     const name = key.step === "drain" ? "drain" : "promote";
-    const about = { kind: plan, from, to, reason };
+    const about = { kind: plan, from, to, reason, ...(leavesDownSite && { leavesDownSite }) };
     this.#running = { run: this.#context.nextRun(), key };
     this.#run(this.#running.run, {
       name,

@@ -48,6 +48,7 @@ test("a hook of an agent is given who, what and why, in its environment and as J
     "POINTSMAN_CLUSTER=acme",
     "POINTSMAN_EPOCH=7",
     "POINTSMAN_FROM=us",
+    "POINTSMAN_FROM_DOWN=true",
     "POINTSMAN_GROUP=web",
     "POINTSMAN_IDEMPOTENCY_KEY=web:7:promote",
     "POINTSMAN_KIND=failover",
@@ -57,6 +58,15 @@ test("a hook of an agent is given who, what and why, in its environment and as J
   ]);
   const told = JSON.parse(lines.at(-1) ?? "") as Record<string, unknown>;
   assert.deepEqual([told["reason"], told["epoch"], told["step"]], ["us is down", 7, "promote"]);
+});
+
+test("a hook can tell a forced failover from a planned move, although both are switchovers", async () => {
+  const config = configWith("promote", "echo $POINTSMAN_FROM_DOWN");
+  const told = async (leavesDownSite: boolean) => {
+    const plan = { ...PLAN, kind: "switchover", leavesDownSite } as const;
+    return (await runAgentHook(config, order("promote", plan), new AbortController().signal)).detail;
+  };
+  assert.deepEqual([await told(true), await told(false)], ["true", "false"]);
 });
 
 test("a demote of an agent that is cut off knows no plan, and is told that its own site lets go", async () => {

@@ -182,4 +182,6 @@ export interface Order {
   readonly deadlineMs: number;
   /** True: the promotion of a database waits for this agent alone, which may let traffic in as soon as it is done. */
   readonly isSole?: boolean;
+  /** True: the plan is a switchover, but from a site that is down. */
+  readonly leavesDownSite?: boolean;
 }

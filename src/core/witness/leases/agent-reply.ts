@@ -190,7 +190,7 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
   const record = currentStep(plan);
   if (record?.status !== "begun" || !agentsOf(state, config, plan, record.step).includes(agent)) return [];
   const deadlineMs = agentHookMs(config, record.step) ?? 0;
-  const { kind, from, to, reason } = plan;
+  const { kind, from, to, reason, leavesDownSite } = plan;
   const key = { group: plan.group, epoch: plan.epoch, step: record.step, attempt: record.attempt };
   // Without a database, a rollback would not know that clients have been served, and would not drain the site.
   const isSole =
@@ -198,7 +198,8 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
     config.data !== undefined &&
     config.promote === null &&
     agentsAt(config, to).length === 1;
-  return [{ key, plan: kind, from, to, reason, deadlineMs, ...(isSole && { isSole }) }];
+  const flags = { ...(isSole && { isSole }), ...(leavesDownSite && { leavesDownSite }) };
+  return [{ key, plan: kind, from, to, reason, deadlineMs, ...flags }];
 }
 
 /** The groups in an agent's reply: each that it reports, lists it, or awaits its membership version or departure. */

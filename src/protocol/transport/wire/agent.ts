@@ -178,6 +178,7 @@ const order = message<Order>({
   reason: text,
   deadlineMs: millis,
   isSole: optional(flag),
+  leavesDownSite: optional(flag),
 });
 
 const members = message<{ readonly members: readonly FailsafeMember[] }>({
