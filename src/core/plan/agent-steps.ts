@@ -41,10 +41,11 @@ export function outcomeWithAgents(
   if (!isShared || outcome.kind !== "done") return outcome;
   const theirs = isFence ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, key.step));
   if (theirs === null && isFence) return null;
-  if (theirs !== null)
-    return theirs.kind === "done"
-      ? { ...outcome, message: `${asClause(outcome)}; ${theirs.message}` }
-      : theirs;
+  if (theirs?.kind === "done") {
+    const detail = [outcome.detail, theirs.detail].filter((one) => one !== "").join("\n");
+    return { ...outcome, message: `${asClause(outcome)}; ${theirs.message}`, detail };
+  }
+  if (theirs !== null) return theirs;
   const allowedMs = deadlineMs(group, key.step);
   return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(group, key.step, allowedMs);
 }

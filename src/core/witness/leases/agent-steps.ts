@@ -47,7 +47,9 @@ function hookOutcome(agents: readonly string[], key: StepKey, reportOf: ReportOf
   }
   const worst =
     outcomes.find(({ kind }) => kind === "failed") ?? outcomes.find(({ kind }) => kind !== "done");
-  return worst ?? done("ok", outcomes.map(({ message }) => message).join("; "));
+  // One hook's output is enough for the history, however many hosts the site has.
+  const detail = outcomes.find((one) => one.detail !== "")?.detail ?? "";
+  return worst ?? { ...done("ok", outcomes.map(({ message }) => message).join("; ")), detail };
 }
 
 /** Every agent of the new site lets traffic in, or one where that is enough. */
