@@ -98,7 +98,7 @@ function triggerRemedy(name: string): string {
   return "disable that, and let the service listen or watch by itself";
 }
 
-/** By file: its text without comments. */
+/** By file: its text without comments, and without the entries that Debian's packages skip under systemd. */
 async function readCron(
   onUnreadable: (path: string, error: NodeJS.ErrnoException) => void,
 ): Promise<ReadonlyMap<string, string>> {
@@ -117,6 +117,7 @@ async function readCron(
       file,
       text
         .replace(/^\s*#.*/gm, "")
+        .replace(/^.*(?:! -[de] \/run\/systemd\/system\b|-[de] \/run\/systemd\/system(?: \])? \|\|).*/gm, "")
         .replace(/["']/g, "")
         .replace(/\s+/g, " "),
     );
