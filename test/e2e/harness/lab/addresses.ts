@@ -1,6 +1,7 @@
 /** The lab's names and addresses, which are those of the manual. Every network is a /24. */
 export const ZONE = "example.com";
 export const NAME = `www.${ZONE}`;
+export const WIKI = `wiki.${ZONE}`;
 export const VIP = "10.50.0.10";
 export const NAME_SERVER = "10.0.0.53";
 export const MAIL_SERVER = { name: `mail.${ZONE}`, host: "10.0.0.25", port: 587 };

@@ -51,7 +51,7 @@ export const KEY_FILE = "/root/tsig.key";
 const NAMES = Object.keys(MACHINES);
 /** Besides the shop's. */
 const CUSTOMERS_MAX = 2;
-const TRUSTED = "/etc/ssl/certs/ca-certificates.crt";
+export const TRUSTED = "/etc/ssl/certs/ca-certificates.crt";
 
 const shop = (site: string): string => `pid /run/nginx.pid;
 events {}

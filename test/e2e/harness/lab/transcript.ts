@@ -44,14 +44,19 @@ export function matches(printed: string, shown: string): boolean {
   ).test(plain(printed));
 }
 
-function start(lab: Lab, { machine, line, shown }: Command, secret: () => string): Terminal {
+function start(
+  lab: Lab,
+  { machine, line, shown }: Command,
+  secret: () => string,
+  unshown: (question: string) => string,
+): Terminal {
   const answers = shown.filter((one) => one.startsWith(">")).map((one) => one.slice(1).trim());
-  return lab.machine(machine).type(line, (prompt) => {
-    // Ctrl-D fails a command that asks more than the transcript shows.
+  const terminal: Terminal = lab.machine(machine).type(line, (prompt) => {
     if (prompt !== "> ") return prompt.includes("[y/N]") ? "y" : undefined;
-    const answer = answers.shift() ?? "\x04";
+    const answer = answers.shift() ?? unshown(terminal.output.split("\n").at(-2) ?? "");
     return answer === "…" ? secret() : answer;
   });
+  return terminal;
 }
 
 /** Waits for the line that a running `invite` prints; `add` prints several. */
@@ -65,12 +70,13 @@ export async function invitationOf(invite: Terminal, at = 0): Promise<string> {
 
 /**
  * Every command must succeed. Resolves with the lines that the transcript shows but nothing printed. `secret` is typed
- * for the answer `…`.
+ * for the answer `…`. `unshown` answers the questions that the transcript leaves out; by default, Ctrl-D fails them.
  */
 export async function play(
   lab: Lab,
   commands: readonly Command[],
   secret = (): string => "",
+  unshown = (_question: string): string => "\x04",
 ): Promise<readonly string[]> {
   const terminals: Terminal[] = [];
   const isJoin = (at: number): boolean => commands[at]?.line.startsWith("sudo pointsman join") === true;
@@ -81,7 +87,7 @@ export async function play(
       ? await invitationOf(terminals[inviter] as Terminal, at - inviter - 1)
       : command.line;
     assert.ok(matches(line, command.line), `${line} is not ${command.line}`);
-    const terminal = start(lab, { ...command, line }, secret);
+    const terminal = start(lab, { ...command, line }, secret, unshown);
     terminals.push(terminal);
     if (isJoin(at)) await terminal.succeeds();
     if (!isJoin(at + 1)) await Promise.all(terminals.map((one) => one.succeeds()));
