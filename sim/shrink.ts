@@ -21,7 +21,7 @@ export function shrink(plan: Plan, checker: string, runsMax = 400): Shrunk {
   const shrinker = new Shrinker(plan, checker, runsMax);
   shrinker.stopAtFailure();
   // What was needed for a large cluster may not be for a small one.
-  for (let before = -1; before !== shrinker.size; ) {
+  for (let before = -1; before !== shrinker.size;) {
     before = shrinker.size;
     shrinker.fewerActs();
     shrinker.simplerWorld();
@@ -57,7 +57,7 @@ class Shrinker {
   }
 
   fewerActs(): void {
-    for (let at = 0; this.plan.ending.kind === "year" && at < this.plan.ending.acts.length; ) {
+    for (let at = 0; this.plan.ending.kind === "year" && at < this.plan.ending.acts.length;) {
       const { ending } = this.plan;
       if (!this.#take({ ending: { ...ending, acts: ending.acts.toSpliced(at, 1) } })) at++;
     }
@@ -70,7 +70,7 @@ class Shrinker {
       size >= 1;
       size = size === 1 ? 0 : Math.ceil(size / 2)
     )
-      for (let at = 0; at < this.plan.faults.length; ) {
+      for (let at = 0; at < this.plan.faults.length;) {
         const { faults } = this.plan;
         const isTaken = this.#take({ faults: [...faults.slice(0, at), ...faults.slice(at + size)] });
         if (!isTaken) at += size;

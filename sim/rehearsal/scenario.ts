@@ -26,8 +26,7 @@ export type Subject =
 
 /** How a hook of a step behaves. */
 export type HookBehaviour =
-  | { readonly kind: "works" | "fails" | "hangs" }
-  | { readonly kind: "takes"; readonly ms: number };
+  { readonly kind: "works" | "fails" | "hangs" } | { readonly kind: "takes"; readonly ms: number };
 
 export type ScenarioEvent =
   /** The cluster is new when the scenario begins, and this site serves the group already. */

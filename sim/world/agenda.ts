@@ -12,7 +12,7 @@ export class Agenda {
   /** Runs `run` after `delayMs` of virtual time. */
   in(delayMs: number, run: () => void): void {
     this.#heap.push({ atMs: this.nowMs + Math.max(0, delayMs), order: this.#scheduled++, run });
-    for (let i = this.#heap.length - 1; i > 0; ) {
+    for (let i = this.#heap.length - 1; i > 0;) {
       const parent = (i - 1) >> 1;
       if (!this.#swapIfEarlier(i, parent)) break;
       i = parent;
@@ -38,7 +38,7 @@ export class Agenda {
   }
 
   #sink(): void {
-    for (let i = 0; ; ) {
+    for (let i = 0; ;) {
       const left = 2 * i + 1;
       if (left >= this.#heap.length) return;
       const child = left + 1 < this.#heap.length && this.#isEarlier(left + 1, left) ? left + 1 : left;

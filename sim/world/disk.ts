@@ -36,15 +36,7 @@ interface Undo {
  * reading the log ends with an error at an entry.
  */
 export type Damage =
-  | "entry"
-  | "mark"
-  | "slot"
-  | "snapshot"
-  | "swapped"
-  | "unreadable"
-  | "batches"
-  | "leveldb"
-  | "both_slots";
+  "entry" | "mark" | "slot" | "snapshot" | "swapped" | "unreadable" | "batches" | "leveldb" | "both_slots";
 
 /** Maximum number of batches that can be lost at once. */
 const UNDO_MAX = 20;

@@ -120,7 +120,7 @@ export async function connectAny(
   const close = (): void => reach.close();
   stop.addEventListener("abort", close);
   try {
-    for (let failure: AdminClientError | null = null; ; ) {
+    for (let failure: AdminClientError | null = null; ;) {
       const next = await reach.next();
       if (next === null) throw failure;
       if (!(next.connection instanceof Error)) return next.connection;

@@ -44,7 +44,7 @@ export async function* watchEvents(
   let failures = 0;
   let waitMs = RETRY_MIN_MS;
 
-  for (let first = 0; !stop.aborted; ) {
+  for (let first = 0; !stop.aborted;) {
     const order = [...addresses.slice(first), ...addresses.slice(0, first)];
     let why: string;
     // If none can be reached, all of them count as failed.

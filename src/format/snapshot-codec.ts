@@ -97,7 +97,7 @@ export function readSnapshotBytes(file: Uint8Array): ReadSnapshot {
     return damaged("it has no valid snapshot trailer");
   }
   const frames: Uint8Array[] = [];
-  for (let at = MAGIC.length; at < trailerAt; ) {
+  for (let at = MAGIC.length; at < trailerAt;) {
     const frame = frameAt(file.subarray(at, trailerAt));
     if (frame === null) return damaged(`part ${frames.length} is damaged`);
     frames.push(frame);

@@ -17,8 +17,7 @@ export type Stored<S> = S extends { readonly stored?: infer T } ? NonNullable<T>
 
 /** Where each witness finds a secret. The secret itself is never in the configuration. */
 export type SecretRef =
-  | { readonly kind: "file"; readonly path: string }
-  | { readonly kind: "env"; readonly name: string };
+  { readonly kind: "file"; readonly path: string } | { readonly kind: "env"; readonly name: string };
 
 export const secretRef = union<SecretRef>({ file: { path: text }, env: { name: text } });
 

@@ -125,7 +125,7 @@ let helper: { readonly process: ChildProcess; told: string } | null = null;
 
 /** Waits until that is so; fails with `what` after a while. */
 async function until(what: string, isSo: () => boolean): Promise<void> {
-  for (const endAt = performance.now() + 10_000; !isSo(); ) {
+  for (const endAt = performance.now() + 10_000; !isSo();) {
     assert.ok(performance.now() < endAt, what);
     await new Promise((resolve) => setTimeout(resolve, 1));
   }

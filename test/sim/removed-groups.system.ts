@@ -31,7 +31,7 @@ function promoteByHand(scene: DataScene, site: string): void {
 /** Runs until the status says that. Site a takes no write meanwhile. */
 function untilSaid(scene: DataScene, words: RegExp): void {
   const untilMs = scene.world.agenda.nowMs + 20_000;
-  for (let said = ""; !words.test(said); ) {
+  for (let said = ""; !words.test(said);) {
     if (scene.world.runUntil(() => scene.at("a").mayAcknowledge, 200))
       throw new Violation("S12 NewestServes", "a takes writes");
     assert.ok(scene.world.agenda.nowMs < untilMs, `${words} is not in: ${said}`);

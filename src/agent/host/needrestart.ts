@@ -68,7 +68,7 @@ function listenersOf(group: GroupResources): string[] {
 async function withRequired(names: readonly string[]): Promise<string[]> {
   const asked = new Set(names.filter((name) => UNIT_NAME.test(name)));
   const found = new Set<string>();
-  for (let next = [...asked]; next.length > 0; ) {
+  for (let next = [...asked]; next.length > 0;) {
     const units = await showUnits(next);
     for (const { Id } of units) found.add(Id);
     const required = units.flatMap((one) => namesIn(`${one.Requires} ${one.BindsTo} ${one.PartOf}`));

@@ -16,15 +16,7 @@ import { editedConfig } from "./edit.js";
 import { needsOf, renderNeeds } from "./needs.js";
 
 type Flag =
-  | "server"
-  | "from"
-  | "security"
-  | "user"
-  | "secretFile"
-  | "signFile"
-  | "serverCa"
-  | "events"
-  | "groups";
+  "server" | "from" | "security" | "user" | "secretFile" | "signFile" | "serverCa" | "events" | "groups";
 
 export interface AddOptions extends Partial<Record<Flag, string>> {
   readonly name: string;

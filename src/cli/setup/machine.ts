@@ -169,7 +169,7 @@ export class Machine {
     const timeoutMs = this.hasSystemd ? 60_000 : 600_000;
     const endMs = performance.now() + timeoutMs;
     // A unit that is about to be restarted may recover, so one failure is not enough.
-    for (let failures = 0; failures < 12 && performance.now() < endMs; ) {
+    for (let failures = 0; failures < 12 && performance.now() < endMs;) {
       await sleep(250);
       if (await check()) return;
       if (this.hasSystemd && !(await tool("systemctl", "is-active", unit.name)).ok) failures += 1;

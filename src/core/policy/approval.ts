@@ -28,8 +28,7 @@ export interface Move extends Switch {
 
 /** What policy wants, before any approval. */
 export type Wanted =
-  | ({ readonly kind: "switch" } & Move)
-  | { readonly kind: "stay"; readonly standing: PolicyStatus };
+  ({ readonly kind: "switch" } & Move) | { readonly kind: "stay"; readonly standing: PolicyStatus };
 
 /** What should be done with a group now. */
 export type Decision =

@@ -23,9 +23,7 @@ import type { Entry, EntryType } from "./types.js";
  * Implicit: always entered, left automatically. Explicit: always entered, left when the empty change is proposed.
  */
 export type ConfChangeTransition =
-  | "ConfChangeTransitionAuto"
-  | "ConfChangeTransitionJointImplicit"
-  | "ConfChangeTransitionJointExplicit";
+  "ConfChangeTransitionAuto" | "ConfChangeTransitionJointImplicit" | "ConfChangeTransitionJointExplicit";
 
 /** A configuration change. */
 export interface ConfChange {

@@ -25,10 +25,7 @@ export interface Configuration extends JointConfig {
 
 /** What one change does to one member. `ConfChangeUpdateNode` changes nothing that Raft knows of. */
 export type ConfChangeType =
-  | "ConfChangeAddNode"
-  | "ConfChangeRemoveNode"
-  | "ConfChangeUpdateNode"
-  | "ConfChangeAddLearnerNode";
+  "ConfChangeAddNode" | "ConfChangeRemoveNode" | "ConfChangeUpdateNode" | "ConfChangeAddLearnerNode";
 
 /** One member's change. Node 0 is ignored: the caller has cancelled a change that it refused. */
 export interface ConfChangeSingle {

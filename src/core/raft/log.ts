@@ -30,8 +30,7 @@ export const ORIGIN: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
 
 /** The result of an append from a leader. */
 export type AppendResult =
-  | { readonly kind: "appended"; readonly lastIndex: LogIndex }
-  | { readonly kind: "mismatch" };
+  { readonly kind: "appended"; readonly lastIndex: LogIndex } | { readonly kind: "mismatch" };
 
 export class RaftLog {
   #base: EntryId;

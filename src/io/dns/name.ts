@@ -158,7 +158,7 @@ export function readName(
 export function copyName(bytes: Buffer, offset: number): Buffer {
   const wire = Buffer.allocUnsafe(MAX_NAME_BYTES);
   let length = 0;
-  for (let at = offset; ; ) {
+  for (let at = offset; ;) {
     const head = bytes[at] ?? 0;
     if (head >= 0xc0) {
       at = ((head & 0x3f) << 8) | (bytes[at + 1] ?? 0);

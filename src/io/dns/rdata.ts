@@ -99,7 +99,7 @@ export function txtRdata(text: string | Buffer): Buffer {
 /** The bytes of all strings of a TXT record, joined. Throws `DnsFormatError`. */
 export function txtBytes(rdata: Buffer): Buffer {
   const parts: Buffer[] = [];
-  for (let at = 0; at < rdata.length; ) {
+  for (let at = 0; at < rdata.length;) {
     const end = at + 1 + (rdata[at] ?? 0);
     if (end > rdata.length) throw new DnsFormatError("a string of a TXT record runs past its end");
     parts.push(rdata.subarray(at + 1, end));

@@ -37,7 +37,7 @@ export function chainOf(
 ): X509Certificate[] {
   const chain: X509Certificate[] = [];
   let isTrusted = false;
-  for (let last = certificate; chain.length < CHAIN_MAX; ) {
+  for (let last = certificate; chain.length < CHAIN_MAX;) {
     const listed = issuerOf(last, trusted);
     if (listed !== undefined && !isTrusted) {
       if (chain.length > 0 && trusted.some((one) => issuerOf(one, [listed]) !== undefined)) return [];

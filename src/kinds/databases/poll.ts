@@ -7,7 +7,7 @@ export async function poll(
   signal: AbortSignal,
   timeoutMs = Infinity,
 ): Promise<boolean> {
-  for (const startMs = performance.now(); ; ) {
+  for (const startMs = performance.now(); ;) {
     signal.throwIfAborted();
     if (await holds()) return true;
     const waitedMs = performance.now() - startMs;

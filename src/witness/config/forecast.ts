@@ -153,7 +153,7 @@ export function forecast(whole: Configured, id: string, outlook: Outlook): Reado
     return true;
   };
   for (const group of members) advance(group, true);
-  for (let hasMoved = true; hasMoved; )
+  for (let hasMoved = true; hasMoved;)
     hasMoved = members.map((group) => advance(group, false)).includes(true);
   return result;
 }

@@ -164,7 +164,7 @@ export class SnapshotFiles {
     try {
       let [at, unsynced] = [0, 0];
       const write = async (bytes: Uint8Array): Promise<void> => {
-        for (let done = 0; done < bytes.length; ) {
+        for (let done = 0; done < bytes.length;) {
           done += (await handle.write(bytes, done, bytes.length - done, at + done)).bytesWritten;
         }
         at += bytes.length;

@@ -92,7 +92,7 @@ function readIndex(block: Uint8Array): readonly Handle[] | null {
   const restarts = viewOf(block).getUint32(block.length - 4, true);
   const end = block.length - 4 - restarts * 4;
   const handles: Handle[] = [];
-  for (let at = 0; at < end; ) {
+  for (let at = 0; at < end;) {
     const shared = readVarint(block, at);
     const unshared = shared && readVarint(block, shared.end);
     const length = unshared && readVarint(block, unshared.end);

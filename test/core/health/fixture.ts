@@ -94,7 +94,7 @@ export class Bench {
 
   /** Lets `ms` pass in ticks of 10 ms; ends early, with true, when `until` holds. */
   run(ms: number, until: () => boolean = () => false): boolean {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.tick(10);
       if (until()) return true;
     }

@@ -39,7 +39,7 @@ class Port {
 
   /** Lets time pass; `each` is called at every step. */
   pass(ms: number, each: () => void = () => {}): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += SWEEP_MS;
       each();
       this.admission.sweep(this.nowMs);

@@ -19,7 +19,7 @@ async function neverCrashesIn(site: Site, work: () => Promise<unknown>): Promise
   const working = work().finally(() => {
     isOver = true;
   });
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     isLast = isOver;
     assert.equal((await site.database.read()).hasCrashed, undefined);
   }
@@ -33,7 +33,7 @@ async function signalAll({ pid }: Site, signal: NodeJS.Signals): Promise<void> {
 
 /** A single reading may find silence, while the server is about to answer. But it keeps ending. */
 async function answers(site: Site): Promise<void> {
-  for (const endMs = performance.now() + 4000; performance.now() < endMs; )
+  for (const endMs = performance.now() + 4000; performance.now() < endMs;)
     await reads(site, ({ role, isSilent }) => role === "unknown" && isSilent === undefined);
 }
 
@@ -80,7 +80,7 @@ alone(
     const path = `${dirname(a.data)}/.s.PGSQL.${a.port}`;
     const queued: Socket[] = [];
     t.after(() => queued.map((socket) => socket.destroy()));
-    for (let isFull = false; !isFull; ) {
+    for (let isFull = false; !isFull;) {
       const socket = createConnection({ path });
       queued.push(socket);
       isFull = await new Promise((resolve) => {

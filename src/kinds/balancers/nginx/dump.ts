@@ -78,7 +78,7 @@ async function parseFile(file: string, text: string): Promise<Directive[]> {
 function endOfLua(text: string, start: number): number {
   const tokens = new RegExp(LUA_TOKEN, "gs");
   tokens.lastIndex = start;
-  for (let depth = 1; depth > 0; ) {
+  for (let depth = 1; depth > 0;) {
     const token = tokens.exec(text)?.[0];
     if (token === undefined) return text.length;
     depth += Number(token === "{") - Number(token === "}");

@@ -74,7 +74,7 @@ function statementOf(event: Buffer): string {
 async function* eventsOf(files: readonly string[], signal: AbortSignal): AsyncGenerator<Buffer[]> {
   for (const file of files) {
     const { size } = await stat(file);
-    for (let offset = MAGIC_BYTES; offset + BODY <= size; ) {
+    for (let offset = MAGIC_BYTES; offset + BODY <= size;) {
       signal.throwIfAborted();
       const chunk = await readPart(file, offset, Math.min(CHUNK_BYTES, size - offset));
       if (chunk === null) throw new Error(`${file} is gone`);

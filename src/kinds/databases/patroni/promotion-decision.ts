@@ -15,8 +15,7 @@ export interface PromotionFacts {
 }
 
 export type PromotionDecision =
-  | { readonly kind: "done" | "start" | "allow" | "wait" }
-  | { readonly kind: "fail"; readonly reason: string };
+  { readonly kind: "done" | "start" | "allow" | "wait" } | { readonly kind: "fail"; readonly reason: string };
 
 export function decidePromotion(facts: PromotionFacts): PromotionDecision {
   const { role, patroni } = facts;

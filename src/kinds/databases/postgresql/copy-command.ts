@@ -97,7 +97,7 @@ export class CopyCommand {
     if (history !== null)
       await copy.shell("preparing the copy", 'cat >"$1"', [historyFile(timeline)], { stdinText: history });
     // The source may give up the slot during a long replay.
-    for (let isCurrent = false; !isCurrent; ) {
+    for (let isCurrent = false; !isCurrent;) {
       await createSlots(session, [server.place.site], signal);
       const target = await session.run("SELECT pg_current_wal_insert_lsn()", signal);
       await session.run(`BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMMIT`, signal);

@@ -13,7 +13,7 @@ export async function unlessStalled<Mark extends number | string>(
   const working = work(end.signal).finally(() => end.abort());
   const settled = working.catch(() => {});
   let highest: Mark | null = null;
-  for (let grewAtMs = performance.now(); !end.signal.aborted; ) {
+  for (let grewAtMs = performance.now(); !end.signal.aborted;) {
     const startMs = performance.now();
     const mark = await measure().catch(() => null);
     if (mark !== null && (highest === null || mark > highest))

@@ -79,7 +79,7 @@ async function endOfLast(text: string, file: string, signal: AbortSignal): Promi
   const handle = await open(file);
   try {
     const piece = Buffer.alloc(PIECE_BYTES + text.length);
-    for (let start = (await handle.stat()).size; start > 0; ) {
+    for (let start = (await handle.stat()).size; start > 0;) {
       signal.throwIfAborted();
       start = Math.max(0, start - PIECE_BYTES);
       const { bytesRead } = await handle.read(piece, 0, piece.length, start);

@@ -219,7 +219,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       const message = `${product} accepted the change, but not all of its name servers have it yet${why}`;
       return new ProviderError("api_pending", message, { maybeDone: true, retriable: true });
     };
-    for (let status = first; status !== "INSYNC"; ) {
+    for (let status = first; status !== "INSYNC";) {
       if (endAt - performance.now() <= POLL_INTERVAL_MS || budget.signal.aborted) throw pending("");
       await pause(POLL_INTERVAL_MS, budget.signal);
       const part = { timeoutMs: endAt - performance.now(), signal: budget.signal };
