@@ -86,7 +86,6 @@ test("the demo in containers", {
   const pageShows = (site: string) =>
     until(
       `the dashboard shows ${site} as primary`,
-      // biome-ignore lint/performance/useDomNodeTextContent: what the page shows, line by line, is the point
       async () => new RegExp(`^${site}\\s+primary$`, "m").test(await page.innerText("body")),
       { everyMs: 500 },
     );
