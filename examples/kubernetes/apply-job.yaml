@@ -23,7 +23,7 @@ spec:
       containers:
         - name: apply
           # Your own copy of the Pointsman image.
-          image: registry.example.com/pointsman:0.4.0
+          image: registry.example.com/pointsman:0.5.0
           command: [pointsman, config, apply, /config/pointsman.yaml, --yes, --by, kubernetes]
           env:
             - { name: POINTSMAN_ADDRESS, value: "10.1.0.5:7401,10.2.0.5:7401,10.3.0.5:7401" }

@@ -4,4 +4,4 @@ configMapGenerator:
     files: [pointsman.yaml, pointsman-local.yaml]
 # Your own copy of the Pointsman image.
 images:
-  - { name: pointsman, newName: registry.example.com/pointsman, newTag: 0.4.0 }
+  - { name: pointsman, newName: registry.example.com/pointsman, newTag: 0.5.0 }
