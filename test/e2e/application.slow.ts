@@ -1,6 +1,6 @@
 /**
- * Debian's MediaWiki is protected by the commands of docs/guides/application.md. A user who logs in once, and then edits
- * and uploads throughout, is the judge.
+ * Debian's MediaWiki is protected by the commands of docs/guides/application.md. A user who logs in once, and then
+ * edits and uploads throughout, is the judge.
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
