@@ -247,7 +247,8 @@ export class ServiceParts {
     );
     const failed = checks.find((one) => one.verdict === "down");
     if (failed !== undefined) {
-      const why = failed.answer ?? "it does not answer a majority of the witnesses";
+      const check = failed.target.slice(targetKey(group.id, site, "").length);
+      const why = failed.answer ?? `a majority of the witnesses gets no answer to its check ${check}`;
       return { ...down(why), ageMs: this.#failureAges.of(failed.target) ?? 0 };
     }
     if (isCutByPlan(state, site))
