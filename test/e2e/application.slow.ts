@@ -21,6 +21,7 @@ const SLOWLY = { everyMs: 500, timeoutMs: 240_000 };
 const IMAGES = "/var/lib/mediawiki/images";
 const STATE = "/var/lib/follow-primary";
 const RUNNER = "mediawiki-jobrunner.service";
+const SETTINGS = "/etc/follow-primary.conf";
 const JOBS = [RUNNER, "php8.2-fpm.service", "certbot.service", "follow-primary.service"];
 
 class Scene {
@@ -94,6 +95,12 @@ class Scene {
       SLOWLY,
     );
   }
+}
+
+/** Has that host run a line of shell just before its last pull, until the returned function is called. */
+async function beforeLastPull(host: Machine, line: string): Promise<() => Promise<unknown>> {
+  await host.run(`echo '[ "\${1:-}" != pull_if_newer ] || { ${line}; }' >> ${SETTINGS}`);
+  return () => host.run(`sed -i '$d' ${SETTINGS}`);
 }
 
 /** The uploads with their checksums. */
@@ -183,6 +190,14 @@ async function play(t: TestContext, lab: Lab) {
     assert.equal((await c.run("pointsman history wiki --moves")).match(/failover/g)?.length, 1);
   });
 
+  await act(t, "a move whose last pull fails is rolled back, and loses nothing", async () => {
+    const repair = await beforeLastPull(a, "exit 1");
+    await assert.rejects(c.type("pointsman switchover wiki --to a --wait").succeeds(), /promote failed/);
+    await scene.shows("history wiki", /rollback of wiki to b .* is done/);
+    await repair();
+    await scene.isWholeAt(b);
+  });
+
   await act(
     t,
     "an empty or unmounted directory empties nothing, and its old copy blocks no failover",
@@ -199,7 +214,6 @@ async function play(t: TestContext, lab: Lab) {
       await assert.rejects(b.run("follow-primary copy"), /may be empty or unmounted/);
       await assert.rejects(c.type("pointsman switchover wiki --to a --wait").succeeds(), /follow-primary/);
       await b.run(`umount ${IMAGES}`);
-      await c.run("pointsman resume wiki");
       await scene.isWholeAt(b);
       await b.run(`rm -r ${IMAGES}/*; chmod 0 ${IMAGES}`);
       await assert.rejects(b.run("follow-primary copy"), /may be empty or unmounted/);
@@ -219,6 +233,20 @@ async function play(t: TestContext, lab: Lab) {
     await a.run("follow-primary copy; systemctl stop ssh nginx");
     await until("it moves", () => c.run("pointsman switchover wiki --to b --primary-down --wait"), SLOWLY);
     await scene.servedBy(b);
+  });
+
+  await act(t, "if the old site loses power before the last pull, the new one serves", async () => {
+    await a.run("systemctl start ssh nginx");
+    await b.run(`sed -i 's/^WARN_SECONDS=.*/WARN_SECONDS=120/' ${SETTINGS}`);
+    await c.run("pointsman resume wiki");
+    await scene.shows("status", /\n {2}ready: would fail over/);
+    await beforeLastPull(a, "touch /run/held; until [ -e /run/go ]; do sleep 0.1; done");
+    const move = c.type("pointsman switchover wiki --to a --wait");
+    await until("the move is at its last pull", () => a.run("ls /run/held"));
+    b.switchOff();
+    await a.run("touch /run/go");
+    await scene.servedBy(a);
+    await move.ended;
   });
 
   await act(t, "every edit is there, the user stayed logged in, and no job ran at two sites", async () => {

@@ -28,6 +28,8 @@ export async function prepareHost(host: Machine): Promise<void> {
   const units = ["postgresql.service", "postgresql@.service", "timers.target"];
   for (const path of ["/etc/nginx/nginx.conf", ...units.map((unit) => `/lib/systemd/system/${unit}`)])
     host.write(path, readFileSync(path));
+  // The lab's machines do not run systemd-tmpfiles, which creates PHP-FPM's folder at boot.
+  await host.addUnits({ "php8.2-fpm.service.d/run.conf": "[Service]\nRuntimeDirectory=php" });
   await host.run(`echo 'debconf debconf/frontend select Noninteractive' | debconf-set-selections
     rm -rf /etc/apt/apt.conf.d/99needrestart /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
     systemctl add-wants multi-user.target timers.target
