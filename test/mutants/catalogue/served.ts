@@ -92,8 +92,8 @@ export const SERVED: readonly Mutant[] = [
     "could not move the name",
     witness(
       "status/service-parts",
-      "verdict === undefined && runningPlan(state) !== null",
-      "verdict === undefined",
+      "mayHaveMoved = runningPlan(state) !== null && (",
+      "mayHaveMoved = (",
     ),
   ),
   bug(
