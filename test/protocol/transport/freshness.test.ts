@@ -75,12 +75,13 @@ test("after a witness's clock jumped by a minute its peer's messages are late on
     clearInterval(timer);
     await Promise.all([a.transport.close(), b.transport.close()]);
   });
-  await until("messages before", () => b.got.length > 20);
-  jumpMs = 60_000;
-  await until(
-    "what looks a minute old is dropped, and the streams are ended to measure anew",
-    () => (b.transport.stats()[0]?.refusedFrom.stale ?? 0) > 0,
-  );
+  let known = 0;
+  await until("what looks a minute old is dropped, and the streams are ended to measure anew", () => {
+    if ((b.transport.stats()[0]?.refusedFrom.stale ?? 0) > 0) return true;
+    // If a sweep comes before the next frame, it ends the connection as idle, and the clock has to jump again.
+    if (b.got.length > known + 20) [known, jumpMs] = [b.got.length, jumpMs + 60_000];
+    return false;
+  });
   const dropped = b.got.length;
   await until("messages after", () => b.got.length > dropped + 20);
 });
