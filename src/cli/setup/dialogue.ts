@@ -11,6 +11,7 @@ import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import { dnsName } from "../../schema/values.js";
 import { listed } from "../../text/words.js";
 import { checkUnappliedConfig } from "../../witness/preflight/preflight.js";
+import { USUAL_PORTS } from "../database/recognize.js";
 import { type CliError, usageError } from "../exit-codes.js";
 import { askDatabase, databasePortAt } from "./ask-database.js";
 import { askWitness } from "./ask-witness.js";
@@ -54,6 +55,8 @@ interface Signed {
 
 export const NAME_QUESTION = "Name of the service in commands and messages?";
 
+const ONLY_LOCAL =
+  "A new database listens only on localhost: add this address to its `listen_addresses`, `bind-address` or `bind`, and restart it.\n";
 const USUAL_SITES = ["a", "b"] as const;
 const ALGORITHMS: readonly TsigKey["algorithm"][] = ["hmac-sha256", "hmac-sha512"];
 
@@ -206,7 +209,10 @@ async function askCheck(talk: Talk, name: string, hosts: readonly string[]): Pro
     const found = await firstPassing(checks, hosts);
     if (typeof found !== "string") return found;
     if (options.despiteChecks && checks.length === 1) return checks[0];
-    return refuse(`It fails:${found}\nIf you expect that, give a whole URL or a port, and --despite-checks.`);
+    const hint = typeof checks[0] === "number" && USUAL_PORTS.includes(checks[0]) ? ONLY_LOCAL : "";
+    return refuse(
+      `It fails:${found}\n${hint}If you expect that, give a whole URL or a port, and --despite-checks.`,
+    );
   };
   const text = "Health check: a URL, a path or a port?";
   return prompter.ask({ ...GUIDED.check, text, parse }, usual, options.check);
