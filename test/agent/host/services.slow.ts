@@ -224,9 +224,10 @@ onHost("one reload gives a new database its sandbox, and Redis's unit its drop-i
 onHost(
   "`agent check` runs a program that has a file capability as the agent's unit would",
   async (host) => {
-    // As RHEL installs mysqld.
+    // RHEL gives mysqld CAP_SYS_NICE. The long run withholds that from its tests, so another one stands in.
+    assert.match(await host.run("systemctl show -p CapabilityBoundingSet pointsman-agent"), /cap_sys_nice/);
     await host.run(`install -d -o nobody /srv/mysql; install -D /usr/sbin/mariadbd /opt/db/mariadbd
-      setcap cap_sys_nice=ep /opt/db/mariadbd; echo x > /etc/secret`);
+      setcap cap_net_raw=ep /opt/db/mariadbd; echo x > /etc/secret`);
     const mariadb = {
       ...{ data: "/srv/mysql", bin: "/opt/db", secretFile: "/etc/secret" },
       hosts: { a: "127.0.0.1:3306", b: "127.0.0.2:3306" },
@@ -238,7 +239,7 @@ onHost(
     assert.match(supplied, /database of web.*read_only/);
     assert.doesNotMatch(supplied, /not permitted|capabilities of/);
     await host.addUnits({
-      "pointsman-agent.service.d/old.conf": "[Service]\nCapabilityBoundingSet=~CAP_SYS_NICE",
+      "pointsman-agent.service.d/old.conf": "[Service]\nCapabilityBoundingSet=~CAP_NET_RAW",
     });
     assert.match(await check(), /database of web.*mariadbd.*Operation not permitted.*getcap/);
   },
