@@ -271,14 +271,14 @@ scene(
   },
 );
 
-const RESTORE_STEPS = /To restore the primary to a point in time.*?\n\n(.*?)\n\n/s.exec(GUIDE)?.[1] ?? "";
+const RESTORE_STEPS = /To go back in time on purpose:(.*?)\*\*Patroni/s.exec(read("databases"))?.[1] ?? "";
 
 scene(
   "the guide's restore to a point in time raises no alarm",
   { data: DATA, database: DATABASE, more: { a: `${SPACE}\n${PGBACKREST}`, b: SPACE } },
   async (operator) => {
     const a = operator.on.systemd("a");
-    const [hold = "", restore = "", status = "", accept = "", discard = "", resume = ""] = [
+    const [hold = "", status = "", accept = "", discard = "", resume = "", restore = ""] = [
       ...RESTORE_STEPS.matchAll(/`(.*?)`/g),
     ].flatMap(([, line = ""]) => (line.includes(" ") ? line : []));
     const says = (pattern: RegExp): Promise<unknown> =>
