@@ -86,19 +86,21 @@ export class GapRecords {
       this.#runs.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
     }
     const run = this.#runs.get(agent)?.at(-1);
-    // The first reports may have waited for a connection, and would make the agent's service seem to last longer.
     const isClockKnown = heardAtMonoMs - firstHeardAtMonoMs >= this.#grantor.terms.renewEveryMs;
-    if (run?.report === report && isClockKnown) this.#noteServing(report, run.startedAtMonoMs + clockMs);
+    if (run?.report === report) this.#noteServing(report, run.startedAtMonoMs + clockMs, isClockKnown);
   }
 
-  #noteServing({ agent, groups }: AgentReport, sentAtMonoMs: number): void {
+  #noteServing({ agent, groups }: AgentReport, sentAtMonoMs: number, isClockKnown: boolean): void {
     const byGroup = this.#served.get(agent) ?? new Map<string, Served>();
     this.#served.set(agent, byGroup);
     for (const claim of groups) {
       const { group, data } = claim;
-      const served = byGroup.get(group) ?? { atMonoMs: -Infinity, isInterrupted: false };
+      // Nothing shows that the agent served before its first report.
+      const served = byGroup.get(group) ?? { atMonoMs: -Infinity, isInterrupted: true };
       byGroup.set(group, served);
       if (isServing(claim)) {
+        // The first reports may have waited for a connection, and would make the service seem to last longer.
+        if (!isClockKnown) continue;
         if (served.isInterrupted) served.lapse = { fromMs: served.atMonoMs, untilMs: sentAtMonoMs };
         served.atMonoMs = sentAtMonoMs;
       } else if (data?.unwritable !== undefined && data.facts.role === "primary") {
