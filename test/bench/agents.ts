@@ -15,7 +15,6 @@ import { Keepalived } from "./failover/keepalived.js";
 import { startPointsman } from "./failover/pointsman.js";
 import { jsonOf, merged, type Result, tableOf } from "./failover/report.js";
 import { type Case, CLIENT_MS, playCase } from "./failover/turns.js";
-import { raisePriority } from "./priority.js";
 
 const wanConfirmed: SceneOptions = { timings: { profile: "wan" }, probes: { confirm: "300ms" }, http: true };
 
@@ -131,7 +130,6 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
     }
   }
 
-  raisePriority();
   try {
     for (const [setting, options] of Object.entries(SETTINGS))
       if (settings.includes(setting))

@@ -29,7 +29,6 @@ import { exitSoon, Stage } from "../e2e/harness/data/stage.js";
 import { netnsAvailable } from "../support/netns.js";
 import { THIS } from "../upgrade/packages.js";
 import { checkout, count, refuse, say } from "./options.js";
-import { raisePriority } from "./priority.js";
 
 const KINDS = [POSTGRESQL, PATRONI, MYSQL, MARIADB, REDIS, VALKEY];
 
@@ -72,7 +71,6 @@ const chosen = chosenCases();
 const obstacle = netnsAvailable();
 if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
 const root = checkout(values.root);
-raisePriority();
 
 const inapplicable = inapplicableTo(kind);
 for (const [name, why] of Object.entries(inapplicable)) say(`${name} does not apply: ${why}`);

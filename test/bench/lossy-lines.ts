@@ -12,7 +12,6 @@ import { type SceneOptions, type TicketsScene, withTickets } from "../e2e/harnes
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 import type { NetLab } from "../support/netns.js";
 import { keepLogs } from "./failover/contestant.js";
-import { raisePriority } from "./priority.js";
 
 const BURST_MS = [200, 2000] as const;
 const LINES = [
@@ -104,7 +103,6 @@ export async function benchLoss(
   say: Say,
 ): Promise<Record<string, LossReport>> {
   say(`${percent} % loss for ${minutes} min, single and in bursts`);
-  raisePriority();
   const options: SceneOptions = { timings: { profile: "wan" }, probes: { confirm: "300ms" }, http: true };
   const dice = new Dice(Date.now() % 1e9, "bursts");
   const measure = (pattern: Pattern): Promise<LossReport> =>

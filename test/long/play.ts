@@ -34,10 +34,10 @@ export function commandOf({ job, cases }: Order): string[] {
   return [...job.command, ...cases.map((name) => `--case=${name}`)];
 }
 
-/** What runs the command at the job's priority. Tests never rely on a raised one, which many hosts forbid. */
+/** What runs the command at the job's priority. No job relies on a raised one, which many hosts forbid. */
 function priorityOf(load: Load): string[] {
   if (load === "proof") return ["nice", "-n", "19", "prlimit", `--cpu=${PROOF_CPU_SECONDS_MAX}`];
-  if (load === "benchmark" || process.getuid?.() !== 0) return [];
+  if (process.getuid?.() !== 0) return [];
   return ["setpriv", "--inh-caps=-sys_nice", "--bounding-set=-sys_nice"];
 }
 

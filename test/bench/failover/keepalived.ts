@@ -100,7 +100,6 @@ export class Keepalived extends Watched implements Contestant {
 }`;
     return `global_defs {
   vrrp_version 3
-  vrrp_rt_priority 50
   vrrp_no_swap
   vrrp_higher_prio_send_advert true
   vrrp_garp_master_refresh 1
