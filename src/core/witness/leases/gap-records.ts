@@ -83,14 +83,22 @@ export class GapRecords {
     else if (seq >= known.report.seq) {
       const driftMs = 2 * this.#grantor.terms.maxClockDrift * (heardAtMonoMs - known.heardAtMonoMs);
       const startedAtMonoMs = Math.min(heard.startedAtMonoMs, known.startedAtMonoMs + driftMs);
-      this.#runs.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
+      // A late report of a process that has ended passes for a successor's, until the real one reports again.
+      const runs = all.with(all.indexOf(known), { ...heard, startedAtMonoMs });
+      this.#runs.set(agent, runs.sort(bySendingTime));
     }
     const run = this.#runs.get(agent)?.at(-1);
-    const isClockKnown = heardAtMonoMs - firstHeardAtMonoMs >= this.#grantor.terms.renewEveryMs;
-    if (run?.report === report) this.#noteServing(report, run.startedAtMonoMs + clockMs, isClockKnown);
+    if (run?.report === report) this.#noteServing(run);
   }
 
-  #noteServing({ agent, groups }: AgentReport, sentAtMonoMs: number, isClockKnown: boolean): void {
+  /** The first reports may have waited for a connection, which makes all times in them seem later. */
+  #isClockKnown({ firstHeardAtMonoMs, heardAtMonoMs }: AgentRun): boolean {
+    return heardAtMonoMs - firstHeardAtMonoMs >= this.#grantor.terms.renewEveryMs;
+  }
+
+  #noteServing(run: AgentRun): void {
+    const { agent, groups } = run.report;
+    const sentAtMonoMs = sendingTimeOf(run);
     const byGroup = this.#served.get(agent) ?? new Map<string, Served>();
     this.#served.set(agent, byGroup);
     for (const claim of groups) {
@@ -99,8 +107,7 @@ export class GapRecords {
       const served = byGroup.get(group) ?? { atMonoMs: -Infinity, isInterrupted: true };
       byGroup.set(group, served);
       if (isServing(claim)) {
-        // The first reports may have waited for a connection, and would make the service seem to last longer.
-        if (!isClockKnown) continue;
+        if (!this.#isClockKnown(run)) continue;
         if (served.isInterrupted) served.lapse = { fromMs: served.atMonoMs, untilMs: sentAtMonoMs };
         served.atMonoMs = sentAtMonoMs;
       } else if (data?.unwritable !== undefined && data.facts.role === "primary") {
@@ -177,7 +184,10 @@ export class GapRecords {
     const last = lookup(state.groups, group)?.recordedGaps?.find((one) => one.agent === agent);
     const isSilent = moment.monoMs - run.heardAtMonoMs > RELAYED_MS;
     // The last report of a process that has ended may repeat a gap from before those of its successor.
-    const isOvertaken = last !== undefined && isSilent && moment.nowMs - endedAgoMs < last.endedAtMs;
+    const isOvertaken =
+      last !== undefined &&
+      isSilent &&
+      (!this.#isClockKnown(run) || moment.nowMs - endedAgoMs < last.endedAtMs);
     if (last?.incarnation === incarnation ? gap.number <= last.number : isOvertaken) return null;
     const { sinceMonoMs, ...bound } = this.#startOf(run, group, gap);
     const starved = [...this.#shortOfCpuAtMonoMs].flatMap(([witness, atMonoMs]) =>
@@ -229,6 +239,15 @@ export class GapRecords {
     if (claim?.shut?.epoch === gap.epoch) return { sinceMonoMs: since(claim.shut.atMs) };
     return { sinceMonoMs, bound: "at least" };
   }
+}
+
+/** When the run's last report was sent, on this witness's clock. */
+function sendingTimeOf({ startedAtMonoMs, report }: AgentRun): number {
+  return startedAtMonoMs + (report.clockMs ?? 0);
+}
+
+function bySendingTime(one: AgentRun, other: AgentRun): number {
+  return sendingTimeOf(one) - sendingTimeOf(other);
 }
 
 function isServing({ serving, trouble, data }: AgentGroupReport): boolean {
