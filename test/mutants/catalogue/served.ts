@@ -90,11 +90,7 @@ export const SERVED: readonly Mutant[] = [
     "without a leader, a site that serves has the traffic, although its plan has failed",
     "S7 NotServedIsTold",
     "could not move the name",
-    witness(
-      "status/service-parts",
-      "mayHaveMoved = runningPlan(state) !== null && (",
-      "mayHaveMoved = (",
-    ),
+    witness("status/service-parts", "mayHaveMoved = runningPlan(state) !== null && (", "mayHaveMoved = ("),
   ),
   bug(
     "NS12",
