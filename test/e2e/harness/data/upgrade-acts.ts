@@ -103,6 +103,7 @@ const stillDown: Act = async (scene, { primary, standby }) => {
   await until("the failover pages", () => pages().includes("switch_done"));
 };
 
+/** A restore is as quiet as a restart, but only until the hold ends. */
 const backInTime: Act = async (scene, { primary, standby }) => {
   const pages = await hold(scene);
   const putBack = await snapshot(scene, primary, "directory");
@@ -110,9 +111,14 @@ const backInTime: Act = async (scene, { primary, standby }) => {
   await stopDatabase(scene, primary);
   await putBack();
   await scene.servers[primary].start();
-  await until("it pages", () => pages().includes("switch_blocked"));
+  await scene.see("status says that the database has gone back in time", (report) =>
+    /has gone back in time/.test(dataAt(report, primary)?.unfit ?? ""),
+  );
+  await sleep(LEASE_MS);
+  assert.equal(pages(), "");
   await scene.order(RESUME);
   await scene.writers.served(standby);
+  await until("the failover pages", () => pages().includes("switch_done"));
 };
 
 /** The primary dies when the standby has confirmed the first part of a record. */
