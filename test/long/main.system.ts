@@ -33,6 +33,13 @@ test("a test file passes only with exit code 0 and a clean report", async () => 
   assert.deepEqual(await shell("true", "cluster", true), { failed: null });
 });
 
+test("a job's clusters keep their logs only if it fails", async () => {
+  for (const code of [1, 0]) {
+    await shell(`mkdir -p "$POINTSMAN_E2E_KEEP"; exit ${code}`, "cluster");
+    assert.equal(existsSync(`${log}.d`), code === 1);
+  }
+});
+
 test("an interrupted job has no verdict, and its children end too", async () => {
   const interruption = new AbortController();
   const result = shell("sleep 1000 & echo $! >pid; wait", "cluster", false, interruption.signal);

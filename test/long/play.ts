@@ -72,6 +72,8 @@ export async function play(
   const { load, isTestFile } = order.job;
   const minutes = MINUTES_MAX[load] * (variables["TEST_ALL"] === "1" ? ALL_FACTOR : 1);
   const report = `${log}.json`;
+  // A rare failure may never come back, and the job's own log has only the ends of its clusters' logs.
+  const clusterLogs = `${log}.d`;
   // `timeout` makes the process group, and passes signals on to all of it. It keeps the job in this session:
   // Linux may share the CPU equally between sessions, whatever their priority.
   const words = [
@@ -84,7 +86,7 @@ export async function play(
   const output = openSync(log, "w");
   const child = spawn("setpriv", words, {
     cwd: root,
-    env: { ...process.env, ...variables },
+    env: { ...process.env, ...variables, POINTSMAN_E2E_KEEP: clusterLogs },
     stdio: ["ignore", output, output],
   });
   closeSync(output);
@@ -102,6 +104,7 @@ export async function play(
   await sweep(child.pid, wasStopped || code === TIMED_OUT ? CLEAN_UP_MS : 0);
   const named = readReport(report) ?? null;
   rmSync(report, { force: true });
+  if (wasStopped ? !hadFailed : code === 0) rmSync(clusterLogs, { recursive: true, force: true });
   if (wasStopped) return hadFailed ? { failed: null } : null;
   if (code === 0) return { failed: isTestFile ? named : [] };
   return { failed: named !== null && named.length > 0 ? named : null };

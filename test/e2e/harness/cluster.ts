@@ -9,7 +9,7 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -437,7 +437,7 @@ export class Cluster {
     const keep = process.env["POINTSMAN_E2E_KEEP"];
     if (keep !== undefined) {
       for (const { id, log } of this.witnesses)
-        await cp(log, join(keep, `${basename(this.directory)}-${id}.log`));
+        if (existsSync(log)) await cp(log, join(keep, `${basename(this.directory)}-${id}.log`));
     }
     const parts = await Promise.all(
       this.witnesses.map(async ({ id, log }) => {
