@@ -11,7 +11,7 @@
  * - The probes get 10 s of those times to reach a verdict. Where probes have been lost before, a silence rightly takes
  *   longer to count, so the times then wait at 10 s for the witnesses' opinions, whose speed S4 checks.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
- *   fails, its own client check does, or a majority loses the site.
+ *   fails, its own client check does, a majority loses the site, or the name moves where the witness cannot read it.
  * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
  *
  * The bounds are measured by the slowest witness's clock. They start again when a witness is paused or restarted, or
@@ -175,6 +175,7 @@ export class ServedCheck {
       isServed && one.hearsAll(group, site) && one.passesSiteChecks(group, site);
     const isDoubted =
       senses.failsClientCheck(group) ||
+      (site !== null && hasMovedUnseen(senses, group, site)) ||
       all.filter((one) => !hasGoodNews(one)).length >= majority(process.witness?.config ?? process.config);
     past.goodNewsMs = counted(past.goodNewsMs, hasGoodNews(listener) && !isDoubted);
     past.hasGrounds = !isServed || isDoubted || (past.hasGrounds && past.goodNewsMs < BOUND_MS.word);
@@ -233,11 +234,11 @@ export class ServedCheck {
     return this.#hosts.all.some((host) => host.site === site && host.failedAtMs > sinceMs);
   }
 
-  /** A report that was held up looks new when it arrives, and only the name server knows that a name has changed. */
+  /** A report that was held up looks new when it arrives. */
   #isMisled(senses: Senses, group: GroupConfig, site: SiteId): boolean {
-    const { id, witness } = senses.process;
-    const routed = witness?.state.groups[group.id]?.routed?.site ?? site;
-    return this.#world.network.isClogged(`site ${site}`, id) || (routed !== site && !senses.readsName(group));
+    return (
+      this.#world.network.isClogged(`site ${site}`, senses.process.id) || hasMovedUnseen(senses, group, site)
+    );
   }
 
   /** Without a leader, a plan that is stuck looks like one that a majority elsewhere has finished. */
@@ -296,6 +297,12 @@ function isWatched({ fence, data }: GroupConfig, { result }: Visit): boolean {
 /** The client takes any open host, but other clients of a site that needs all its hosts may reach a shut one. */
 function areAllOpen(group: GroupConfig, site: SiteId, open: readonly string[]): boolean {
   return needsOneAgent(group, site) || agentsAt(group, site).every((agent) => open.includes(agent));
+}
+
+/** Only the name server knows that the name leads to `site`: an update whose answer is lost looks like a failed one. */
+function hasMovedUnseen(senses: Senses, group: GroupConfig, site: SiteId): boolean {
+  const routed = senses.process.witness?.state.groups[group.id]?.routed?.site ?? site;
+  return routed !== site && !senses.readsName(group);
 }
 
 function hearsAgents(senses: Senses, group: GroupConfig, site: SiteId): boolean {
