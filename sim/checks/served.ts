@@ -11,7 +11,7 @@
  * - The probes get 10 s of those times to reach a verdict. Where probes have been lost before, a silence rightly takes
  *   longer to count, so the times then wait at 10 s for the witnesses' opinions, whose speed S4 checks.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client
- *   fails, its own client check does, a majority loses the site, or the name moves where the witness cannot read it.
+ *   fails, its own client check does, a majority loses the site, or the name leads elsewhere and cannot be read.
  * - If all witnesses have had good news and a leader for 15 s, and no needed gate has failed, each says "served".
  *
  * The bounds are measured by the slowest witness's clock. They start again when a witness is paused or restarted, or
@@ -175,7 +175,7 @@ export class ServedCheck {
       isServed && one.hearsAll(group, site) && one.passesSiteChecks(group, site);
     const isDoubted =
       senses.failsClientCheck(group) ||
-      (site !== null && hasMovedUnseen(senses, group, site)) ||
+      (site !== null && isNameHidden(senses, group, site)) ||
       all.filter((one) => !hasGoodNews(one)).length >= majority(process.witness?.config ?? process.config);
     past.goodNewsMs = counted(past.goodNewsMs, hasGoodNews(listener) && !isDoubted);
     past.hasGrounds = !isServed || isDoubted || (past.hasGrounds && past.goodNewsMs < BOUND_MS.word);
@@ -237,7 +237,7 @@ export class ServedCheck {
   /** A report that was held up looks new when it arrives. */
   #isMisled(senses: Senses, group: GroupConfig, site: SiteId): boolean {
     return (
-      this.#world.network.isClogged(`site ${site}`, senses.process.id) || hasMovedUnseen(senses, group, site)
+      this.#world.network.isClogged(`site ${site}`, senses.process.id) || isNameHidden(senses, group, site)
     );
   }
 
@@ -299,10 +299,11 @@ function areAllOpen(group: GroupConfig, site: SiteId, open: readonly string[]): 
   return needsOneAgent(group, site) || agentsAt(group, site).every((agent) => open.includes(agent));
 }
 
-/** Only the name server knows that the name leads to `site`: an update whose answer is lost looks like a failed one. */
-function hasMovedUnseen(senses: Senses, group: GroupConfig, site: SiteId): boolean {
-  const routed = senses.process.witness?.state.groups[group.id]?.routed?.site ?? site;
-  return routed !== site && !senses.readsName(group);
+/** Only the name server knows that the name leads to `site`, as after an update whose answer was lost. */
+function isNameHidden(senses: Senses, group: GroupConfig, site: SiteId): boolean {
+  const state = senses.process.witness?.state.groups[group.id];
+  const expected = state?.routed?.site ?? state?.ticket.site ?? site;
+  return expected !== site && !senses.readsName(group);
 }
 
 function hearsAgents(senses: Senses, group: GroupConfig, site: SiteId): boolean {

@@ -5,10 +5,12 @@ import { test } from "node:test";
 import { parsePlan } from "../../sim/fault-plan.js";
 import { runSimulation } from "../../sim/run.js";
 
-test("no bug that the simulator once found is back", () => {
-  const directory = new URL("../../../sim/regressions/", import.meta.url);
-  for (const name of readdirSync(directory)) {
-    const { violation } = runSimulation({ plan: parsePlan(readFileSync(new URL(name, directory), "utf8")) });
-    assert.equal(violation, null, `${name}: ${violation?.what}`);
-  }
-});
+const DIRECTORY = new URL("../../../sim/regressions/", import.meta.url);
+
+// A test for each plan, so that one failure hides no other.
+for (const name of readdirSync(DIRECTORY)) {
+  test(`the bug of ${name} is not back`, () => {
+    const { violation } = runSimulation({ plan: parsePlan(readFileSync(new URL(name, DIRECTORY), "utf8")) });
+    assert.equal(violation, null, violation?.what);
+  });
+}
