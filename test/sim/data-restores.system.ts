@@ -564,6 +564,25 @@ for (const loss of ["none", LOSS] as const)
     assert.notEqual(scene.group()?.plan?.loss?.behindBytes, 0);
   });
 
+scenario("C9: promoting a restored standby by hand does not get it past the comparison", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const restore = snapshot(scene, "b");
+  scene.world.run(4000);
+  scene.host("a-1").powerOff();
+  const lift = scene.intercept(({ kind }) => kind === "reply" && scene.group()?.ticket.site === "b");
+  scene.until("b has the ticket", () => scene.group()?.ticket.site === "b");
+  restore();
+  scene.world.run(300);
+  lift();
+  const promotion = () => scene.group()?.plan?.steps.find(({ step }) => step === "promote");
+  scene.until("b has failed the comparison", () => promotion()?.outcome?.code === "database_behind");
+  Object.assign(scene.at("b"), { state: "primary", upstream: null, holdsCommits: true });
+  scene.until("it is stopped", () => scene.at("b").state !== "primary", 3000);
+  scene.until("the failover ends", () => scene.group()?.plan?.status !== "running");
+  assert.match(scene.group()?.plan?.endReason ?? "", /confirmed in its name.*--despite-checks/);
+  assert.equal(scene.group()?.source?.site, "a");
+});
+
 scenario("a forced failover to a synced standby does not claim a loss", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
   scene.at("b").ailments.add("paused");

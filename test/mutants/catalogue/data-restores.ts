@@ -136,7 +136,14 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C9: a standby is promoted without a last comparison",
     CONFIRMED,
     "after the grant",
-    agent("database/promotion-check", "!isShortOf(facts, confirmed?.position ?? 0)", "true"),
+    agent("database/promotion-check", "!isShortOf(compared, confirmed?.position ?? 0)", "true"),
+  ),
+  bug(
+    "Z125",
+    "C9: a standby that somebody has made writable is not compared",
+    CONFIRMED,
+    "by hand does not get it past",
+    agent("database/promotion-check", "return !isShortOf(", 'return facts.role === "primary" || !isShortOf('),
   ),
   bug(
     "Z42",

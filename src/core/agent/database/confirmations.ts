@@ -5,11 +5,11 @@
 import type { DataFacts } from "../../model/database/data.js";
 
 /**
- * Positions cannot be compared after a promotion, which may reset them. Those of a kind that counts transactions can
- * be too low on an intact standby, so its driver asks for the comparison by leaving out the history of a restored one.
+ * The positions of a kind that counts transactions can be too low on an intact server, so its driver asks for the
+ * comparison by leaving out the history of a restored standby.
  */
-export function isShortOf({ role, position, history }: DataFacts, confirmed: number): boolean {
-  return role !== "primary" && history?.isCounted !== true && position < confirmed;
+export function isShortOf({ position, history }: DataFacts, confirmed: number): boolean {
+  return history?.isCounted !== true && position < confirmed;
 }
 
 export class Confirmations {

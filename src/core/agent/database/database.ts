@@ -355,6 +355,7 @@ export class Database {
     if (facts.hasCrashed !== before.hasCrashed) this.#context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
     this.#confirmations.onRead(facts, confirmed?.position ?? 0);
+    this.#check.onRead(facts);
     this.#writes.onRead(this.#writeFailure(facts), facts.isSilent === true, monoMs);
     const job = this.#jobs.running;
     const isByOthers = before !== UNREAD && !mayStopServer(job) && !this.#mayHaveGivenUp;

@@ -7,8 +7,7 @@
  *
  * 1. `passes` accepts any reading that lacks nothing, unless fingerprints have to be compared. It fails none.
  * 2. Otherwise an `inspect` or `start` job takes a fresh reading, and `evaluate` decides. Only here may a source lack
- * up
- *    to `data.loss`. For a standby, see `isShortOf` in confirmations.ts.
+ *    up to `data.loss`. For a standby, see `isShortOf` in confirmations.ts.
  */
 import type { SiteId } from "../../base/ids.js";
 import {
@@ -16,6 +15,7 @@ import {
   type DataFacts,
   type DataReply,
   type Expected,
+  mayBeWritable,
   NOTHING_EXPECTED,
   type SourceReading,
 } from "../../model/database/data.js";
@@ -46,6 +46,8 @@ export class PromotionCheck {
   #hasWatched = false;
   /** The history in the database's last reading since it passed. */
   #branches: readonly Branch[] = [];
+  /** The last reading in which the database was not writable. */
+  #lastReadOnly: DataFacts | undefined;
   /** What was known when the running job began; null: that job is not for this check. */
   #asked: Known | null = null;
   /** The log that the database lacked, within `loss`, when it last passed. */
@@ -69,6 +71,10 @@ export class PromotionCheck {
     this.#asked = null;
     this.#missing = undefined;
     this.#hasWatched = false;
+  }
+
+  onRead(facts: DataFacts): void {
+    if (!mayBeWritable(facts)) this.#lastReadOnly = facts;
   }
 
   onReadOnly(): void {
@@ -147,6 +153,8 @@ export class PromotionCheck {
     });
     if (job.kind === "start") {
       if (outcome.kind !== "done" || this.#hasConfirmed(now)) return outcome;
+      // Somebody else has made the standby writable. Once it is read-only again, it can be compared.
+      this.isWronglyWritable = now.facts.role === "primary";
       const remedy = `bring the former primary back, or accept the loss with ${forceCommand(this.#group, this.#site)}`;
       // The failure is retriable, because the standby may still be replaying its log.
       return failure(`the standby does not show all that was confirmed in its name: ${remedy}`, true);
@@ -191,7 +199,9 @@ export class PromotionCheck {
 
   #hasConfirmed({ data, facts }: Known): boolean {
     const confirmed = data?.expected?.confirmed.find(({ site }) => site === this.#site);
-    return !isShortOf(facts, confirmed?.position ?? 0);
+    // A promotion drops an incomplete last record, and new writes hide a gap, so the reading before it counts.
+    const compared = facts.role === "primary" ? (this.#lastReadOnly ?? facts) : facts;
+    return !isShortOf(compared, confirmed?.position ?? 0);
   }
 }
 
