@@ -132,7 +132,8 @@ test("the example for Kubernetes", { skip: NODE === undefined && "run `.ci/long 
   });
   await act(t, "a second replica gets no lease, and the pods after it are not taken for it", async () => {
     await sh("kubectl --context b scale statefulset shop --replicas 2");
-    await until("it counts as a copy", async () => /on a copy/.test(await pointsman("c", "status")), SLOWLY);
+    const isCopy = async () => /agent b runs on two machines/.test(await pointsman("c", "status"));
+    await until("it counts as a copy", isCopy, SLOWLY);
     await serves("b");
     await sh(
       "kubectl --context b scale statefulset shop --replicas 1; kubectl --context b wait --for delete pod/shop-1",
