@@ -113,6 +113,8 @@ for (const isWiped of [false, true])
     `a rejoin that finds nothing ${isWiped ? "on a new disk proves nothing" : "corrects the loss"}`,
     (seed) => {
       const scene = new ReportScene(seed, LOSS).settlesAt("a");
+      // On a slow link, a busy primary is always a write ahead.
+      scene.at("a").ailments.add("idle");
       scene.until("b has every write", () => scene.at("b").has(scene.at("a").log.at(-1)));
       scene.host("a-1").powerOff();
       scene.writesAt("b");
@@ -172,6 +174,8 @@ for (const how of ["read-only", "writable"])
         a.start();
         scene.writesAt("a");
         untilTold(count);
+        // Until the next record, a new agent cannot tell this gap from that of another restore (protocol.md, C8.3).
+        if (how === "writable") scene.world.run(3000);
         scene.reload("a-1");
         scene.stopWitnesses()();
         scene.writesAt("a");
