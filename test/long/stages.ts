@@ -50,8 +50,12 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
   ["sim/", "simulated"],
 ];
 
-/** One such cluster keeps both cores busy, so its leases would lapse beside another. */
-const LARGE_CLUSTERS: readonly string[] = ["e2e/databases/patroni-members.slow.ts"];
+/** One such cluster keeps both cores busy, so it would lose its leases or its leader beside another. */
+const LARGE_CLUSTERS: readonly string[] = [
+  "e2e/databases/patroni-members.slow.ts",
+  "e2e/dashboard/many-groups.slow.ts",
+  "e2e/ordeals/scale.slow.ts",
+];
 
 /** What must surround the tests of a stage. */
 const WRAPPERS: Readonly<Record<string, string>> = {
