@@ -20,6 +20,11 @@ function rollBack(scene: DataScene): void {
   scene.apply(() => scene.whole);
 }
 
+/** Until then, the witnesses rightly go by a silent agent's last report. */
+function untilReportIsOld(scene: DataScene): void {
+  scene.world.run(2 * LEASE_MS);
+}
+
 function promoteByHand(scene: DataScene, site: string): void {
   const database = scene.at(site);
   database.start();
@@ -82,6 +87,7 @@ scenario("the old source waits for a site that cannot be read, which may have be
   const scene = removed(seed);
   promoteByHand(scene, "b");
   scene.host("b-1").kill();
+  untilReportIsOld(scene);
   rollBack(scene);
   untilSaid(scene, /the database at b does not show whether it has later writes/);
   scene.world.run(5 * LEASE_MS);
@@ -93,6 +99,7 @@ scenario("the old source waits for a site that cannot be read, which may have be
 scenario("an operator can do without a site that is lost for good", (seed) => {
   const scene = removed(seed);
   scene.host("b-1").powerOff();
+  untilReportIsOld(scene);
   rollBack(scene);
   untilSaid(scene, /`pointsman rejoin shop --site a --accept-restore`/);
   scene.insist({ kind: "rejoin", group: "shop", site: siteId("a"), acceptRestore: true, by: "ann" });
@@ -140,7 +147,11 @@ for (const site of ["a", "b"])
     `without a source in the log, the status names site ${site}, which has the newest data`,
     (seed) => {
       const scene = removed(seed);
-      if (site === "b") promoteByHand(scene, "b");
+      if (site === "b") {
+        // If the stop has cut off a's last write, neither site has all the data.
+        scene.at("b").log = [...scene.at("a").log];
+        promoteByHand(scene, "b");
+      }
       withDroppedSource(scene);
       untilSaid(
         scene,
