@@ -290,10 +290,13 @@ export class DataWatch {
     const isSecondHand =
       monoMs - (evidence.reading?.ageMs ?? Number.POSITIVE_INFINITY) < (this.#sinceMonoMs ?? monoMs);
     const wasUnfit = epoch > 0 && logged?.opinion === "down" && logged.evidence.epoch === epoch;
+    const fitness = fitnessOf(evidence, site);
+    // The logged reason may no longer hold, as when the server has been started since.
+    const hasNewReason = fitness.opinion !== "up" && heardAt(evidence, site) !== undefined;
     const { opinion, text }: Fitness =
       wasUnfit && isSecondHand && !hasAllWrites(evidence.state, site)
-        ? { opinion: "down", text: logged.evidence.text }
-        : fitnessOf(evidence, site);
+        ? { opinion: "down", text: hasNewReason ? fitness.text : logged.evidence.text }
+        : fitness;
     const kind = opinion === "up" ? "ok" : opinion === "down" ? "definite" : "start";
     return {
       target,
