@@ -8,7 +8,7 @@ import type { Attempt } from "./record.js";
 
 /** A job that takes longer hangs. A proof may get hardly any CPU for a long time, so its real limit is CPU time. */
 const MINUTES_MAX: Readonly<Record<Load, number>> = {
-  cluster: 30,
+  cluster: 45,
   "large cluster": 30,
   component: 30,
   proof: 240,

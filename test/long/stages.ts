@@ -54,6 +54,7 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
 const LARGE_CLUSTERS: readonly string[] = [
   "e2e/databases/patroni-members.slow.ts",
   "e2e/dashboard/many-groups.slow.ts",
+  "e2e/members.slow.ts",
   "e2e/ordeals/scale.slow.ts",
 ];
 
