@@ -22,8 +22,22 @@ test("the old site gets the group back when the new site's agent dies", {
     document.groups[GROUP] = { ...document.groups[GROUP], promote: hooks.section("60s") };
   };
   await withDeployment({ root: THIS, delayMs: 15, edit }, async (on) => {
-    const switchover = () =>
-      on.ask("c", { kind: "switchover", group: GROUP, to: siteId("b"), by: "ann", reason: "" });
+    /** The leadership moves to the standby's site soon after each switch, so this asks again, as the command does. */
+    const switchover = async (): Promise<void> => {
+      const answer = await until("a leader answers", async () => {
+        const one = await on.ask("c", {
+          kind: "switchover",
+          group: GROUP,
+          to: siteId("b"),
+          by: "ann",
+          reason: "",
+        });
+        return one.kind === "refused" && ["no_leader", "not_leader", "not_ready"].includes(one.code)
+          ? null
+          : one;
+      });
+      assert.equal(answer.kind, "accepted", JSON.stringify(answer));
+    };
     /** Returns the kind of the plan that ended it. */
     const play = async (fault: (epoch: number) => Promise<void>): Promise<string | undefined> => {
       const { lastEpoch } = (await on.ready()).group;
@@ -45,7 +59,7 @@ test("the old site gets the group back when the new site's agent dies", {
     await act(t, "just before the switchover: nothing is fenced", async () => {
       const kind = await play(async () => {
         await on.agent("b").powerOff();
-        assert.equal((await switchover()).kind, "accepted");
+        await switchover();
       });
       assert.equal(kind, "rollback");
       assert.match((await on.ready()).group.plan?.reason ?? "", /precheck failed/);
@@ -53,7 +67,7 @@ test("the old site gets the group back when the new site's agent dies", {
     await act(t, "when the old site is fenced, and the new one does not serve yet", async () => {
       const kind = await play(async (epoch) => {
         hooks.hold("promote");
-        assert.equal((await switchover()).kind, "accepted");
+        await switchover();
         await until("the promote hook runs", () => hooks.entries(epoch).length > 0);
         await on.agent("b").powerOff();
         hooks.release("promote");
@@ -62,7 +76,7 @@ test("the old site gets the group back when the new site's agent dies", {
     });
     await act(t, "right after the switchover: no hold-down delays the failover", async () => {
       const kind = await play(async (epoch) => {
-        assert.equal((await switchover()).kind, "accepted");
+        await switchover();
         const { readiness } = await on.report(
           "it is done",
           ({ group: { plan } }) => plan?.epoch === epoch && plan.status === "done",
