@@ -56,6 +56,8 @@ const LARGE_CLUSTERS: readonly string[] = [
   "e2e/dashboard/many-groups.slow.ts",
   "e2e/members.slow.ts",
   "e2e/ordeals/scale.slow.ts",
+  "e2e/postgresql-guide.slow.ts",
+  "e2e/services.slow.ts",
 ];
 
 /** What must surround the tests of a stage. */
