@@ -273,7 +273,7 @@ test("drain-site and back with 20 groups, one of which cannot move", async (t) =
       assert.equal(refused.exit, 1, refused.stderr);
       assert.match(
         refused.stdout,
-        /^ +group .*\n +g9 .*cannot move: site b is down.*\n +g1 +a +b .*can move\n/,
+        /^While the hosts.*\n.*\n +g9: it stays at a.*\n +group .*\n +g9 .*cannot move: site b is down.*\n +g1 +a +b .*can move\n/,
       );
       assert.deepEqual(
         [journal(), (await client.status({ linearizable: true })).maintenance],
@@ -285,7 +285,7 @@ test("drain-site and back with 20 groups, one of which cannot move", async (t) =
       assert.equal(exit, 5);
       assert.match(
         stdout,
-        /^g9 cannot move: site b is down.*\n1\/17 g1: moved to b, up to [\d.]+ m?s without service\n/,
+        /^While the hosts.*\n.*\n +g9: it stays at a.*\ng9 cannot move: site b is down.*\n1\/17 g1: moved to b, up to [\d.]+ m?s without service\n/,
       );
       assert.equal(stdout.match(/^ +\w+ +a +b +[\d.]+ m?s +up to [\d.]+ m?s +moved$/gm)?.length, 19);
       assert.match(stdout, /19 of 20 groups moved away from a\. It is under maintenance, but NOT empty/);
