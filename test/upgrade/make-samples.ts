@@ -8,6 +8,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import { parse, parseDocument, stringify } from "yaml";
 import type * as leftFiles from "../../src/agent/leave/record.js";
+import { epoch } from "../../src/core/base/ids.js";
 import type { AdminClient } from "../../src/index.js";
 import type { Cluster } from "../e2e/harness/cluster.js";
 import { command } from "../e2e/harness/command.js";
@@ -92,8 +93,10 @@ async function storeAgent(cluster: Cluster, id: string, name: string): Promise<v
 async function storeDepartures(dataDir: string): Promise<void> {
   const { recordLeft } = await moduleOf<typeof leftFiles>(root, "agent/leave/record.js");
   const { cluster, agent } = JSON.parse(readFileSync(join(dataDir, "epochs.json"), "utf8"));
-  await recordLeft({ cluster, agent, dataDir }, "gone", { role: "standby", isDone: true });
-  await recordLeft({ cluster, agent, dataDir }, "going", { role: "primary", isDone: false });
+  const owner = { cluster, agent, dataDir };
+  const baseline = { epoch: epoch(3), reached: [{ id: "sample", length: 4096 }], lossBytes: 0 };
+  await recordLeft(owner, "gone", { role: "standby", isDone: true, remark: "a sample" });
+  await recordLeft(owner, "going", { role: "primary", isDone: false, baseline });
 }
 
 /** Starts w-c again, and fills the log until it compacts it. */

@@ -46,9 +46,16 @@ export const RELEASES = {
     build:
       "tsc -b --noCheck src src/dashboard/page && node dist/src/former-paths.js && node dist/src/bundle.js && tsc -p src/tsconfig.types.json",
   },
+  "0.5.0": {
+    version: "0.5.0",
+    commit: "19de347773613942686525b9831a85ad76e7bced",
+    logVersion: 15,
+    build:
+      "tsc -b --noCheck src src/dashboard/page && node dist/src/former-paths.js && node dist/src/bundle.js && tsc -p src/tsconfig.types.json",
+  },
 } as const satisfies Record<string, Released>;
 
-export const LATEST: Released = RELEASES["0.4.0"];
+export const LATEST: Released = RELEASES["0.5.0"];
 
 /** All but the first, which had no TLS, library or `init`. */
 export const WITH_INIT: readonly Released[] = Object.values(RELEASES).slice(1);

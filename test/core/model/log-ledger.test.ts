@@ -15,8 +15,8 @@ import * as shapes from "../../../src/core/model/log/shape.js";
 
 /** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
 const RELEASED = {
-  logVersion: 14,
-  sha256: "927c32766fcca579b79756423cc94fe7b65a6db6a98a0c6b05c508633cd5b658",
+  logVersion: 15,
+  sha256: "04bd984493e1d7bbd1adbbac19cbaf0a98ded170c194edfc9693080c41d36529",
 };
 
 const FILE = "test/core/model/log-ledger.txt";

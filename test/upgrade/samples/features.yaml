@@ -77,8 +77,8 @@ groups:
       b: { agents: db-b, targets: *cold }
   # Nor do those of these two.
   ledger:
-    fence: agent
-    data: { loss: none, strict: true }
+    fence: { agent: { requests: 2s } }
+    data: { loss: none, strict: true, confirmCrash: false }
     sites:
       a: { agents: ledger-a, targets: *cold }
       b: { agents: ledger-b, targets: *cold }
