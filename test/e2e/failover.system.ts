@@ -34,10 +34,12 @@ test("three witnesses, two sites of three services, and a BIND", {
         await cluster.lead(leader);
         lab.cutBoth(PLACE.a, PLACE.b);
         await seesDown("w-b", "a");
-        // A silence that ends before it counts as down is taken for packet loss, which would slow the later failover.
         await seesDown("w-a", "b");
         await expectAt(scene, "a", 1);
         lab.heal();
+        // Repeated cuts teach w-a that its path to b has outages, so it would need minutes for the later failover.
+        await cluster.stop("w-a");
+        await cluster.startWitness("w-a");
         await cluster.leader();
         await cluster.calm("w-c");
       });
