@@ -168,7 +168,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     const { group } = await written("127.0.0.4/24 --addresses 127.0.0.2,127.0.0.9 --despite-checks");
     assert.deepEqual(
       [group.fence, group.client, group.route],
-      ["agent", { http: "http://127.0.0.4/" }, undefined],
+      [{ agent: { requests: "2s" } }, { http: "http://127.0.0.4/" }, undefined],
     );
   });
 
