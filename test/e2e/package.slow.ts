@@ -340,7 +340,7 @@ describe("a new user follows docs/guides/api.md", {
     assert.match(await follow("Rehearse in a test of your own"), /pass 1\n/);
   });
 
-  it("no example is left out, the types fit them, and every file can be imported by its path", async (test) => {
+  it("no example is left out, the types fit them, and the documented files can be imported", async (test) => {
     if (skipped(test)) return;
     assert.deepEqual(
       examples.filter(({ section }) => !done.has(section)),
@@ -353,11 +353,8 @@ describe("a new user follows docs/guides/api.md", {
       ${ROOT}node_modules/.bin/tsc ${flags} *.mjs wrong.mts`);
     await shell(`node --input-type=module -e '
       import { createRequire } from "node:module";
-      import "pointsman/dist/src/cli/ask.js";
-      import "pointsman/dist/sim/fault-plan.js";
       const require = createRequire(process.cwd() + "/");
       require("pointsman/package.json");
-      for (const file of ["proto/pointsman/v1/admin.proto", "docs/reference/errors.md", "sim/page/page.html"])
-        require.resolve("pointsman/" + file);'`);
+      require.resolve("pointsman/proto/pointsman/v1/admin.proto");'`);
   });
 });

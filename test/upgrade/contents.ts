@@ -26,8 +26,8 @@ function plain(value: unknown): unknown {
  * A witness's data directory: who it is, its hard state and log, and the state that follows. It is opened, and closed.
  */
 export async function directoryContents(root: string, directory: string): Promise<unknown> {
-  const { openStorage } = await moduleOf<typeof storages>(root, "drivers/storage/storage.js");
-  const { Replica } = await moduleOf<typeof replicas>(root, "core/witness/replica.js");
+  const { openStorage } = await moduleOf<typeof storages>(root, "witness/storage/storage.js");
+  const { Replica } = await moduleOf<typeof replicas>(root, "core/witness/replica/replica.js");
   const identity = JSON.parse(readFileSync(join(directory, "identity.json"), "utf8")) as Record<
     "cluster" | "witness",
     string
@@ -57,16 +57,13 @@ export async function directoryContents(root: string, directory: string): Promis
 
 /** A backup: its header and the state in it. */
 async function backupContents(root: string, file: string): Promise<unknown> {
-  const backup = await moduleOf<{ readonly readBackup: typeof readBackup }>(
-    root,
-    "cli/recovery/backup-file.js",
-  );
+  const backup = await moduleOf<{ readonly readBackup: typeof readBackup }>(root, "client/backup-file.js");
   return plain(await backup.readBackup(file));
 }
 
 /** What an agent keeps on its disk. */
 async function agentContents(root: string, directory: string): Promise<unknown> {
-  const { EpochFile } = await moduleOf<typeof epochFiles>(root, "drivers/storage/epoch-file.js");
+  const { EpochFile } = await moduleOf<typeof epochFiles>(root, "agent/epoch-file.js");
   const owner = JSON.parse(readFileSync(join(directory, "epochs.json"), "utf8")) as {
     readonly cluster: string;
     readonly agent: string;
@@ -77,7 +74,7 @@ async function agentContents(root: string, directory: string): Promise<unknown> 
 
 /** The witnesses that an agent reaches only over TLS. */
 async function pinnedWitnesses(root: string, directory: string): Promise<unknown> {
-  const { TlsPins } = await moduleOf<typeof pinFiles>(root, "drivers/tls/pins.js");
+  const { TlsPins } = await moduleOf<typeof pinFiles>(root, "io/tls/pins.js");
   const pins = await TlsPins.open(directory, assert.fail);
   return ["w-a", "w-b", "w-c"].filter((witness) => pins.has(witness));
 }

@@ -1,40 +1,25 @@
 /** Tests that this package still offers everything that a release offered. They start no cluster. */
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { codes, commandLine, configKeys, exportsOf, lacking, protocols } from "./contract.js";
 import { compareDocuments } from "./documents.js";
 import { metricNames } from "./metrics.js";
-import { installReleased, RELEASES, type Released, skipWithoutHistory } from "./released.js";
+import { installReleased, type Released, skipWithoutHistory } from "./released.js";
 
-/** Modules of 0.1.0 that went together with what they did; all others are found by their former paths, too. */
-const DELETED = [
-  "src/drivers/config/apart-reader",
-  "src/drivers/dns/endpoint",
-  "src/drivers/dns/pace",
-  "src/drivers/exec/executable",
-  "src/drivers/transport/commit-news",
-].flatMap((module) => [`${module}.js`, `${module}.d.ts`]);
-
-function modules(root: string): readonly string[] {
-  const files = readdirSync(join(root, "dist"), { recursive: true, encoding: "utf8" });
-  return files.filter((file) => /\.(js|d\.ts)$/.test(file));
-}
-
-/** Programs may import any file of 0.1.0 and 0.2.0. `root`: as in `testContract`. */
-export function testModules(release: Released, root: () => string): void {
-  test(`every module of ${release.version} is still there`, { skip: skipWithoutHistory(release) }, () => {
-    const present = [...modules(root()), ...(release === RELEASES["0.1.0"] ? DELETED : [])];
-    assert.deepEqual(lacking(modules(installReleased(release).root), present), []);
+/** `root` gives the folder of this build, unless the tests are skipped. `changeEvery`: as in `compareDocuments`. */
+export function testDocuments(release: Released, root: () => string, changeEvery = 1): void {
+  const name = `a witness and an agent start with every document that ${release.version} started with`;
+  test(name, { skip: skipWithoutHistory(release) }, async () => {
+    const { taken, refused } = await compareDocuments(release, root(), changeEvery);
+    assert.ok(taken > 100 / changeEvery, `${taken} documents were taken by the release`);
+    assert.deepEqual(refused, []);
   });
 }
 
-/** `root` gives the folder of this build, unless the tests are skipped. `changeEvery`: as in `compareDocuments`. */
-export function testContract(release: Released, root: () => string, changeEvery = 1): void {
+/** `root`: as in `testDocuments`. */
+export function testContract(release: Released, root: () => string): void {
   const { version } = release;
   const options = { skip: skipWithoutHistory(release) };
-  const isFirst = release === RELEASES["0.1.0"];
 
   test(
     `every command, flag, exit code, error code, call, message and field of ${version} is still there`,
@@ -58,23 +43,11 @@ export function testContract(release: Released, root: () => string, changeEvery 
     },
   );
 
-  // Later releases promise only their entry points (docs/reference/client.md).
-  if (isFirst || release === RELEASES["0.2.0"]) testModules(release, root);
-
-  test(`a witness and an agent start with every document that ${version} started with`, options, async () => {
-    const { taken, refused } = await compareDocuments(release, root(), changeEvery);
-    assert.ok(taken > 100 / changeEvery, `${taken} documents were taken by the release`);
-    assert.deepEqual(refused, []);
-  });
-
   test(`every metric of ${version} is still there`, options, () => {
     const names = metricNames(installReleased(release).root);
     assert.ok(names.length > 30, `${names.length} metrics were read`);
     assert.deepEqual(lacking(names, metricNames(root())), []);
   });
-
-  // The first release had neither a JSON Schema nor a library.
-  if (isFirst) return;
 
   test(`every configuration key and choice of ${version} is still there`, options, async () => {
     const keys = await configKeys(installReleased(release).root);

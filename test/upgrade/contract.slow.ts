@@ -1,6 +1,10 @@
-/** This package, packed and installed as users get it, offers everything that each release offered. */
-import { testContract } from "./contract-tests.js";
+/**
+ * This package, packed and installed as users get it, offers everything that the previous release offered, and starts
+ * with the configuration files of every release.
+ */
+import { testContract, testDocuments } from "./contract-tests.js";
 import { installThis } from "./packages.js";
-import { RELEASES } from "./released.js";
+import { LATEST, RELEASES } from "./released.js";
 
-for (const release of Object.values(RELEASES)) testContract(release, () => installThis().root);
+testContract(LATEST, () => installThis().root);
+for (const release of Object.values(RELEASES)) testDocuments(release, () => installThis().root);

@@ -2,7 +2,7 @@
  * What programs rely on, as lines of text: one for each promise of a build. A later build keeps every line of an
  * earlier one, and adds its own.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -34,7 +34,7 @@ export interface CommandLine {
 /** Commands, flags with their values and defaults, and exit codes. */
 export async function commandLine(root: string): Promise<CommandLine> {
   const program = await moduleOf<{ readonly buildProgram: typeof buildProgram }>(root, "cli/program.js");
-  const cli = await moduleOf<{ readonly terminal: typeof terminal }>(root, "cli/terminal.js");
+  const cli = await moduleOf<{ readonly terminal: typeof terminal }>(root, "text/terminal.js");
   const exit = await moduleOf<{ readonly EXIT: typeof EXIT }>(root, "cli/exit-codes.js");
   const offered = Object.entries(exit.EXIT).map(([name, code]) => `exit code ${code}: ${name}`);
   const required: string[] = [];
@@ -110,18 +110,13 @@ export function protocols(root: string): string[] {
 
 /** The codes that docs/reference/errors.md explains: every code that a program may compare with. */
 export function codes(root: string): string[] {
-  // Up to 0.2.0, the manual had no folders.
-  const folder = existsSync(join(root, "docs/reference")) ? "docs/reference" : "docs";
-  const page = readFileSync(join(root, folder, "errors.md"), "utf8");
+  const page = readFileSync(join(root, "docs/reference/errors.md"), "utf8");
   return [...page.matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1] ?? "");
 }
 
-/** The keys of the cluster's and the agent's file, with their choices and defaults. Since 0.2.0. */
+/** The keys of the cluster's and the agent's file, with their choices and defaults. */
 export async function configKeys(root: string): Promise<string[]> {
-  const { configJsonSchema, agentJsonSchema } = await moduleOf<typeof schemas>(
-    root,
-    "drivers/config/json-schema.js",
-  );
+  const { configJsonSchema, agentJsonSchema } = await moduleOf<typeof schemas>(root, "config/json-schema.js");
   const lines = new Set<string>();
   for (const [file, whole] of Object.entries({ cluster: configJsonSchema(), agent: agentJsonSchema() })) {
     const definitions = whole["definitions"] as Record<string, JsonSchema>;
@@ -143,7 +138,7 @@ export async function configKeys(root: string): Promise<string[]> {
   return [...lines];
 }
 
-/** The names of the values, methods and types that an entry point such as `pointsman/sim` exports. Since 0.2.0. */
+/** The names of the values, methods and types that an entry point such as `pointsman/sim` exports. */
 export async function exportsOf(root: string, entry: string): Promise<string[]> {
   const file = createRequire(join(root, "package.json")).resolve(entry);
   const values = (await import(pathToFileURL(file).href)) as Record<string, { readonly prototype?: object }>;

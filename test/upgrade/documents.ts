@@ -3,6 +3,8 @@
  * build starts with, too, if only with a warning.
  */
 import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import type * as agentFiles from "../../src/config/agent-file.js";
 import type * as clusterFiles from "../../src/config/config.js";
@@ -71,8 +73,9 @@ export async function compareDocuments(
 ): Promise<Evaluated> {
   const judges = await Promise.all(
     [installReleased(release).root, now].map(async (root) => {
-      const { parseConfig } = await moduleOf<typeof clusterFiles>(root, "drivers/config/config.js");
-      const { parseAgentConfig } = await moduleOf<typeof agentFiles>(root, "drivers/config/agent-file.js");
+      const folder = existsSync(join(root, "dist/src/config")) ? "config" : "drivers/config"; // up to 0.2.0
+      const { parseConfig } = await moduleOf<typeof clusterFiles>(root, `${folder}/config.js`);
+      const { parseAgentConfig } = await moduleOf<typeof agentFiles>(root, `${folder}/agent-file.js`);
       return { cluster: parseConfig, agent: parseAgentConfig };
     }),
   );
