@@ -14,8 +14,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { HostConfig } from "../config/host-config.js";
 import { baseEnvironment } from "../io/exec/run-command.js";
 import { oneLine } from "../io/log/printable.js";
-import { DeadlineFile, hasTimeLeft, LEASE_DIRECTORY } from "./host/service-deadline.js";
-import { hasSystemd } from "./host/systemctl.js";
+import { DeadlineFile, hasTimeLeft, LEASE_DIRECTORY } from "./host/systemd/service-deadline.js";
+import { hasSystemd } from "./host/systemd/systemctl.js";
 import { tryTool } from "./host/tools.js";
 
 /** `$1` is the deadline's file. Sleeps are short because they do not count while the machine is suspended. */

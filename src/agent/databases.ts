@@ -18,8 +18,8 @@ import { passwordCautions } from "../kinds/databases/password.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
 import { WriteWatch } from "./database-writes.js";
-import { MANAGED, managedFile } from "./host/database-units.js";
-import { hasTimeLeft } from "./host/service-deadline.js";
+import { MANAGED, managedFile } from "./host/systemd/database-units.js";
+import { hasTimeLeft } from "./host/systemd/service-deadline.js";
 
 const READ_EVERY_MS = 200;
 /** A job that keeps ending in the same way is logged once in this time. Unit: ms. */

@@ -18,7 +18,7 @@ import { isObject } from "../core/model/log/shape.js";
 import { StorageError, storageError } from "../format/storage-error.js";
 import { ensureDirectory, exists, readBytes, replaceFile } from "../io/files.js";
 import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
-import { EPOCH_FILE_NAME, joiningPath } from "./host/service-deadline.js";
+import { EPOCH_FILE_NAME, joiningPath } from "./host/systemd/service-deadline.js";
 
 /** Where an agent with this data directory keeps its epochs. */
 export function epochPath(directory: string): string {
@@ -136,7 +136,7 @@ export class EpochFile {
       ...this.#owner,
       epochs: each("seen"),
       own: each("own"),
-      // The lease's unit searches for these at boot (host/service-deadline.ts).
+      // The lease's unit searches for these at boot (host/systemd/service-deadline.ts).
       ...(marks.length > 0 && { ungated: Object.fromEntries(marks) }),
       ...(peers.length > 0 && { peers: Object.fromEntries(peers) }),
     };

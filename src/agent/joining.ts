@@ -9,7 +9,7 @@ import { rm } from "node:fs/promises";
 import type { AgentConfig } from "../config/agent-file.js";
 import { replaceFile } from "../io/files.js";
 import { EpochFile, newGroups } from "./epoch-file.js";
-import { joiningPath } from "./host/service-deadline.js";
+import { joiningPath } from "./host/systemd/service-deadline.js";
 
 /** Resolves with whether the group's units start at boot. Rejects with a StorageError, or the file system's error. */
 export async function markJoining(

@@ -39,7 +39,7 @@ import { addressesFound, followFound, withServices } from "./host/found-addresse
 import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
-import { ShutdownDelay } from "./host/shutdown-delay.js";
+import { ShutdownDelay } from "./host/systemd/shutdown-delay.js";
 import { type Look, watchProcess } from "./host/watch-process.js";
 import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";

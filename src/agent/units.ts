@@ -1,9 +1,9 @@
 /** Brings systemd's units in line with the agent's file: for `agent units`, for `join`, and at each reload. */
 import type { AgentConfig } from "../config/agent-file.js";
 import { openDatabases } from "./databases.js";
-import { installedDropIns, installUnits } from "./host/install-units.js";
-import { ServiceDeadline } from "./host/service-deadline.js";
-import { servicesOf } from "./host/services.js";
+import { installedDropIns, installUnits } from "./host/systemd/install-units.js";
+import { ServiceDeadline } from "./host/systemd/service-deadline.js";
+import { servicesOf } from "./host/systemd/services.js";
 import { leftGroups, withoutLeft } from "./leave/record.js";
 
 /** Calls `tell` with each change and warning. Resolves and rejects as `installUnits` does. */

@@ -1,10 +1,10 @@
-/** The mark of an unfinished `join`. host/services.slow.ts boots with it. */
+/** The mark of an unfinished `join`. host/systemd/services.slow.ts boots with it. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { EpochFile } from "../../src/agent/epoch-file.js";
-import { joiningPath } from "../../src/agent/host/service-deadline.js";
+import { joiningPath } from "../../src/agent/host/systemd/service-deadline.js";
 import { markJoining } from "../../src/agent/joining.js";
 import { epoch } from "../../src/core/base/ids.js";
 import { scratchDirectory } from "../support/directories.js";

@@ -22,7 +22,7 @@ import { command } from "./harness/command.js";
 import type { Section } from "./harness/document.js";
 import type { Machine } from "./harness/machine.js";
 
-const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
+const HELPER = fileURLToPath(new URL("../../src/agent/host/bgp/exabgp-helper.js", import.meta.url));
 const HOST = { a: 1, b: 2, c: 3, d: 4, rest: 5 } as const;
 type Site = Exclude<keyof typeof HOST, "rest">;
 type Daemon = "bird" | "exabgp" | "server";

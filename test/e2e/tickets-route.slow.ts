@@ -14,7 +14,7 @@ import { HOST, TicketsNetwork } from "./harness/tickets/network.js";
 import { type SceneOptions, skipTickets, type TicketsScene, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 
-const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
+const HELPER = fileURLToPath(new URL("../../src/agent/host/bgp/exabgp-helper.js", import.meta.url));
 const ROUTED = "10.50.0.1";
 const ROUTER = "10.60.0.254";
 

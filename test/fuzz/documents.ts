@@ -13,7 +13,7 @@ import type { z } from "zod";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { parsePlan } from "../../sim/fault-plan.js";
 import { parseScenario, ScenarioError } from "../../sim/rehearsal/scenario.js";
-import { GateRules } from "../../src/agent/host/gate-rules.js";
+import { GateRules } from "../../src/agent/host/nftables/gate-rules.js";
 import {
   parseAddresses,
   parseDuration,

@@ -6,12 +6,12 @@ import { connect, createServer, isIP } from "node:net";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { loadHandover } from "../../src/agent/handover-file.js";
-import { Addresses } from "../../src/agent/host/addresses.js";
-import { BirdRoute } from "../../src/agent/host/bird.js";
-import { gateFeatures } from "../../src/agent/host/gate-features.js";
-import { readListing } from "../../src/agent/host/gate-listing.js";
+import { Addresses } from "../../src/agent/host/addresses/addresses.js";
+import { BirdRoute } from "../../src/agent/host/bgp/bird.js";
 import { HostError } from "../../src/agent/host/host-error.js";
-import { NftShell } from "../../src/agent/host/nft-shell.js";
+import { gateFeatures } from "../../src/agent/host/nftables/gate-features.js";
+import { readListing } from "../../src/agent/host/nftables/gate-listing.js";
+import { NftShell } from "../../src/agent/host/nftables/nft-shell.js";
 import { hostMs } from "../../src/agent/host/route.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "../../src/cli/check/clock-rate.js";
 import { isHandoverState } from "../../src/core/agent/handover-state.js";
@@ -117,7 +117,7 @@ async function tellBird(answer: string): Promise<void> {
   await new BirdRoute("bird.ctl", "vip").withdraw();
 }
 
-const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
+const HELPER = fileURLToPath(new URL("../../src/agent/host/bgp/exabgp-helper.js", import.meta.url));
 const PREFIX = "192.0.2.0/24";
 const order = (prefix: string, untilMs: number | null) =>
   JSON.stringify({ prefix, nextHop: "self", epoch: 4, untilMs });

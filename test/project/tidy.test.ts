@@ -99,7 +99,11 @@ test("no comment is wider than a screen", () => {
 });
 
 test("each connection to a host is dialled in one place, which knows of names with several addresses", () => {
-  const unixSockets = ["src/agent/host/bird.ts", "src/agent/host/exabgp.ts", "src/cli/health-check.ts"];
+  const unixSockets = [
+    "src/agent/host/bgp/bird.ts",
+    "src/agent/host/bgp/exabgp.ts",
+    "src/cli/health-check.ts",
+  ];
   const others = sources.filter(
     ({ path, text }) =>
       path.startsWith("src/") &&

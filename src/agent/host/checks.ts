@@ -14,13 +14,13 @@ import type { HostFault } from "../../core/model/status/readiness.js";
 import { startFault } from "../../io/exec/start-fault.js";
 import { exists } from "../../io/files.js";
 import { tryReplaceFile, unwritableText } from "../../io/try-replace.js";
-import { prefixOn } from "./address-commands.js";
-import { askBird } from "./bird.js";
-import { reachHelper } from "./exabgp.js";
+import { prefixOn } from "./addresses/address-commands.js";
+import { hasIpv6, hasNeighbours, linkState, readInterfaces } from "./addresses/interface.js";
+import { IP_ARGS, ipShow } from "./addresses/ip-shell.js";
+import { answersDirectly, findStrangers, isNear, plain } from "./addresses/neighbours.js";
+import { askBird } from "./bgp/bird.js";
+import { reachHelper } from "./bgp/exabgp.js";
 import type { HostCode } from "./host-error.js";
-import { hasIpv6, hasNeighbours, linkState, readInterfaces } from "./interface.js";
-import { IP_ARGS, ipShow } from "./ip-shell.js";
-import { answersDirectly, findStrangers, isNear, plain } from "./neighbours.js";
 import { isNotStarted, runTool, TOOL_PACKAGES, type Tool, tryTool } from "./tools.js";
 
 /** The fault of one of several addresses that were checked together. */

@@ -8,8 +8,8 @@
  */
 import type { AgentEffect, HookOrder } from "../../core/agent/contract.js";
 import type { StepOutcome } from "../../core/model/state.js";
-import type { AdoptedGate } from "./adoption.js";
 import type { HostError } from "./host-error.js";
+import type { AdoptedGate } from "./nftables/adoption.js";
 
 /**
  * Reports a problem that the operator should know about, found outside any request: an address that cannot be

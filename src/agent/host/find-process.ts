@@ -5,9 +5,9 @@ import type { ProcessWatch } from "../../config/host-config.js";
 import type { CommandResult } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX } from "../../io/limits/host.js";
 import type { Found } from "./contract.js";
-import { readUnit } from "./systemctl.js";
+import { readUnit } from "./systemd/systemctl.js";
+import { UnitWatch, WATCHED_PROPERTIES } from "./systemd/unit-watch.js";
 import { tryTool } from "./tools.js";
-import { UnitWatch, WATCHED_PROPERTIES } from "./unit-watch.js";
 
 export type { Found };
 

@@ -7,17 +7,17 @@ import type { HookOrder } from "../../core/agent/contract.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
 import { done } from "../../io/outcome.js";
-import { removeLeftovers } from "./addresses.js";
-import { BirdRoute } from "./bird.js";
+import { removeLeftovers } from "./addresses/addresses.js";
+import { readInterfaces } from "./addresses/interface.js";
+import { BirdRoute } from "./bgp/bird.js";
 import type { Host, HostHandover, HostStart, OnProblem } from "./contract.js";
-import { Gate } from "./gate.js";
-import { WITHOUT_FIB } from "./gate-features.js";
 import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
 import { HostedGroup } from "./hosted-group.js";
-import { readInterfaces } from "./interface.js";
 import { prepareLauncher } from "./launcher.js";
-import { type HostedServices, servicesOf } from "./services.js";
+import { Gate } from "./nftables/gate.js";
+import { WITHOUT_FIB } from "./nftables/gate-features.js";
+import { type HostedServices, servicesOf } from "./systemd/services.js";
 import { Watchdog } from "./watchdog.js";
 
 /** Far below any watchdog's timeout. */

@@ -13,19 +13,19 @@ import {
   type VirtualAddress,
 } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
-import { watchRemoval } from "./address-watch.js";
-import { Addresses } from "./addresses.js";
-import { Announcer } from "./announcer.js";
+import { watchRemoval } from "./addresses/address-watch.js";
+import { Addresses } from "./addresses/addresses.js";
+import { Announcer } from "./addresses/announcer.js";
+import type { IsThere } from "./addresses/interface.js";
+import { ipBatch } from "./addresses/ip-shell.js";
+import { KeepalivedLease } from "./addresses/keepalived.js";
 import { type Enqueue, oneAtATime } from "./batches.js";
-import { BirdRoute } from "./bird.js";
-import { awaitConnections, resetConnections } from "./connections.js";
-import type { Spared } from "./drain-rules.js";
-import { ExabgpRoute } from "./exabgp.js";
-import type { Gate } from "./gate.js";
+import { BirdRoute } from "./bgp/bird.js";
+import { ExabgpRoute } from "./bgp/exabgp.js";
 import { HostError } from "./host-error.js";
-import type { IsThere } from "./interface.js";
-import { ipBatch } from "./ip-shell.js";
-import { KeepalivedLease } from "./keepalived.js";
+import { awaitConnections, resetConnections } from "./nftables/connections.js";
+import type { Spared } from "./nftables/drain-rules.js";
+import type { Gate } from "./nftables/gate.js";
 import { hostMs, type Route, type RouteLease } from "./route.js";
 
 interface Armed {

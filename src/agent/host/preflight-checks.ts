@@ -15,7 +15,8 @@ import {
 import type { AgentGroupReply } from "../../core/model/agents/agent.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
 import { placesOf } from "../../io/exec/search-path.js";
-import { AddressFaults } from "./address-faults.js";
+import { AddressFaults } from "./addresses/address-faults.js";
+import { readInterfaces } from "./addresses/interface.js";
 import {
   type AddressFault,
   birdProtocol,
@@ -38,9 +39,8 @@ import {
   writeFault,
   wrongToolFault,
 } from "./checks.js";
-import { type UnitNeeds, unitFaults } from "./database-units.js";
-import { readInterfaces } from "./interface.js";
-import type { HostedServices } from "./services.js";
+import { type UnitNeeds, unitFaults } from "./systemd/database-units.js";
+import type { HostedServices } from "./systemd/services.js";
 
 export interface GroupFault extends HostFault {
   readonly group: string;

@@ -10,9 +10,9 @@ import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host
 import type { AgentGroupReply, AgentReply } from "../../core/model/agents/agent.js";
 import { type HostFault, isCaution, refusesClients } from "../../core/model/status/readiness.js";
 import { describeFailure } from "../../kinds/hook.js";
+import { hardwareAddresses } from "./addresses/interface.js";
 import { describeWatch, type Found } from "./find-process.js";
 import { type Rehearsal, runWithFacts } from "./hooks.js";
-import { hardwareAddresses } from "./interface.js";
 import {
   addressChecks,
   type Check,
@@ -27,7 +27,7 @@ import {
   toolChecks,
   writeChecks,
 } from "./preflight-checks.js";
-import type { HostedServices } from "./services.js";
+import type { HostedServices } from "./systemd/services.js";
 
 /** Interval between rounds of checks that start no process. Unit: ms. */
 const QUICK_MS = 2000;

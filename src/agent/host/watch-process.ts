@@ -4,7 +4,7 @@
  */
 import type { ProcessWatch } from "../../config/host-config.js";
 import { describeWatch, type Found, findProcess, startOf } from "./find-process.js";
-import { UnitWatch } from "./unit-watch.js";
+import { UnitWatch } from "./systemd/unit-watch.js";
 
 /** Interval between reads of /proc. Unit: ms. */
 const POLL_MS = 50;

@@ -10,9 +10,9 @@ import { fileURLToPath } from "node:url";
 import { baseEnvironment, runCommand } from "../../io/exec/run-command.js";
 import { TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { oneLine } from "../../io/log/printable.js";
-import { AGENT_UNIT } from "../host/database-units.js";
-import { LEASE_DIRECTORY } from "../host/service-deadline.js";
-import { hasSystemd } from "../host/systemctl.js";
+import { AGENT_UNIT } from "../host/systemd/database-units.js";
+import { LEASE_DIRECTORY } from "../host/systemd/service-deadline.js";
+import { hasSystemd } from "../host/systemd/systemctl.js";
 import type { ROOT_TASKS } from "./root-tasks.js";
 
 const PROGRAM = fileURLToPath(new URL("./root-main.js", import.meta.url));

@@ -2,7 +2,7 @@
 import { lstatSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "../../io/files.js";
-import { isStopped, mustSucceed, namesIn, showUnits, systemctl } from "../host/systemctl.js";
+import { isStopped, mustSucceed, namesIn, showUnits, systemctl } from "../host/systemd/systemctl.js";
 
 export const UNITS = "/etc/systemd/system";
 /** For anything that makes systemd reload, or waits for a unit. Unit: ms. */

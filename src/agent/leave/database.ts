@@ -3,7 +3,7 @@ import type { GroupResources } from "../../config/host-config.js";
 import { abortAfter } from "../../io/deadline.js";
 import type { Database } from "../../kinds/databases/contract.js";
 import { openDatabases } from "../databases.js";
-import { hasSystemd, showUnits } from "../host/systemctl.js";
+import { hasSystemd, showUnits } from "../host/systemd/systemctl.js";
 import { commit, enable } from "./boot-links.js";
 import { joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { leftGroups } from "./record.js";

@@ -18,7 +18,7 @@ import type { HostedDatabase } from "../databases.js";
 import { tryDisk } from "../handover-file.js";
 import type { LinuxHost } from "../host/host.js";
 import type { GroupFault } from "../host/preflight-checks.js";
-import { mustSucceed } from "../host/systemctl.js";
+import { mustSucceed } from "../host/systemd/systemctl.js";
 import { asRoot, isAgentUnit } from "./as-root.js";
 import { type Departure, groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { forgetFound, leftGroups, recordLeft, withoutLeft } from "./record.js";

@@ -1,6 +1,6 @@
 /** Which programs listen on which ports, for other hosts. It takes root to see every process. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { hasSystemd, mustSucceed } from "../host/systemctl.js";
+import { hasSystemd, mustSucceed } from "../host/systemd/systemctl.js";
 
 export interface Listener {
   readonly protocol: "tcp" | "udp";

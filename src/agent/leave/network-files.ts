@@ -4,8 +4,14 @@ import { basename } from "node:path";
 import { parse } from "yaml";
 import type { VirtualAddress } from "../../config/host-config.js";
 import { matchesWildcard } from "../../io/wildcards.js";
-import { plain } from "../host/neighbours.js";
-import { assignmentsIn, type FileKind, filesOf, MANAGERS, type NetworkFile } from "../host/network-files.js";
+import { plain } from "../host/addresses/neighbours.js";
+import {
+  assignmentsIn,
+  type FileKind,
+  filesOf,
+  MANAGERS,
+  type NetworkFile,
+} from "../host/addresses/network-files.js";
 
 interface Adviser {
   readonly kind: FileKind;

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupResources, RouteAnnouncement } from "../../config/host-config.js";
 import { findPaths } from "../../io/wildcards.js";
-import { Addresses } from "../host/addresses.js";
-import { canKeepRoutes } from "../host/exabgp.js";
+import { Addresses } from "../host/addresses/addresses.js";
+import { canKeepRoutes } from "../host/bgp/exabgp.js";
 import { joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { addressSetting, block, fileWithAddress } from "./network-files.js";
 

@@ -3,9 +3,16 @@ import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:f
 import { dirname, join } from "node:path";
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { GroupResources } from "../../config/host-config.js";
-import { type Binding, readBindings } from "../host/service-bindings.js";
-import { ServiceDeadline } from "../host/service-deadline.js";
-import { hasSystemd, isActive, isRestarting, mustSucceed, showUnits, systemctl } from "../host/systemctl.js";
+import { type Binding, readBindings } from "../host/systemd/service-bindings.js";
+import { ServiceDeadline } from "../host/systemd/service-deadline.js";
+import {
+  hasSystemd,
+  isActive,
+  isRestarting,
+  mustSucceed,
+  showUnits,
+  systemctl,
+} from "../host/systemd/systemctl.js";
 import {
   addLink,
   commit,

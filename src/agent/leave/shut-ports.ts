@@ -12,11 +12,11 @@ import type { GroupResources, PortFence } from "../../config/host-config.js";
 import { shortened } from "../../core/base/shortened.js";
 import { replaceFile } from "../../io/files.js";
 import { findPaths } from "../../io/wildcards.js";
-import { FOR_SHUT } from "../host/gate.js";
-import { askNft, gateFeatures, refusedHost } from "../host/gate-features.js";
-import { GateRules } from "../host/gate-rules.js";
-import { NftShell, oneLine } from "../host/nft-shell.js";
-import { hasSystemd, mustSucceed } from "../host/systemctl.js";
+import { FOR_SHUT } from "../host/nftables/gate.js";
+import { askNft, gateFeatures, refusedHost } from "../host/nftables/gate-features.js";
+import { GateRules } from "../host/nftables/gate-rules.js";
+import { NftShell, oneLine } from "../host/nftables/nft-shell.js";
+import { hasSystemd, mustSucceed } from "../host/systemd/systemctl.js";
 import { addLink, commit, disable, SYSTEMD_MS, UNITS } from "./boot-links.js";
 
 export type PortRanges = PortFence["ports"];

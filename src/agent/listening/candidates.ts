@@ -2,7 +2,7 @@
 import type { GroupPorts } from "../../config/endpoints.js";
 import type { GroupResources } from "../../config/host-config.js";
 import { splitHostPort } from "../../io/net/host-port.js";
-import { plain } from "../host/neighbours.js";
+import { plain } from "../host/addresses/neighbours.js";
 import { type Destination, keyOf, type Port } from "./sockets.js";
 
 const SSH_PORT = 22;

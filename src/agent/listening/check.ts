@@ -8,8 +8,8 @@
 import type { GroupPorts } from "../../config/endpoints.js";
 import type { GroupResources, HostConfig } from "../../config/host-config.js";
 import { dial } from "../../io/net/dial.js";
+import { readRedirections } from "../host/nftables/redirections.js";
 import type { GroupFault } from "../host/preflight-checks.js";
-import { readRedirections } from "../host/redirections.js";
 import { type Candidate, candidatesOf } from "./candidates.js";
 import { faultsOf, uncheckedCautions } from "./faults.js";
 import { boundSockets, type Destination, isMissed, keyOf } from "./sockets.js";

@@ -4,7 +4,7 @@
  * It asks `ss`, because /proc/net hides whether an IPv6 wildcard also takes IPv4, and lists every connection.
  */
 import { isIPv6 } from "node:net";
-import { plain } from "../host/neighbours.js";
+import { plain } from "../host/addresses/neighbours.js";
 import { outputOf } from "../host/tools.js";
 
 export interface Port {

@@ -4,7 +4,9 @@ import { access, readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { basename, dirname } from "node:path";
 import { epochPath } from "../../agent/epoch-file.js";
-import { foreignFaults } from "../../agent/host/address-faults.js";
+import { foreignFaults } from "../../agent/host/addresses/address-faults.js";
+import { hasNeighbours } from "../../agent/host/addresses/interface.js";
+import { isNear } from "../../agent/host/addresses/neighbours.js";
 import {
   type AddressFault,
   birdProtocol,
@@ -25,11 +27,9 @@ import {
   writeFault,
   wrongToolFault,
 } from "../../agent/host/checks.js";
-import { askNft, gateFeatures, tryRules, WITHOUT_FIB } from "../../agent/host/gate-features.js";
 import { firstLine } from "../../agent/host/host-error.js";
-import { hasNeighbours } from "../../agent/host/interface.js";
-import { isNear } from "../../agent/host/neighbours.js";
-import { NftShell } from "../../agent/host/nft-shell.js";
+import { askNft, gateFeatures, tryRules, WITHOUT_FIB } from "../../agent/host/nftables/gate-features.js";
+import { NftShell } from "../../agent/host/nftables/nft-shell.js";
 import type { Tool } from "../../agent/host/tools.js";
 import { shutPortFaults } from "../../agent/leave/shut-faults.js";
 import { loadedShutPorts } from "../../agent/leave/shut-ports.js";

@@ -120,16 +120,16 @@ function registerFence(agent: Command, file: () => string, cli: Cli): void {
 
 /** The rules of a shut gate, for `nft -f`. */
 async function blockingRules({ cluster, agent, groups }: AgentConfig): Promise<string> {
-  const { GateRules, tableName } = await import("../../agent/host/gate-rules.js");
+  const { GateRules, tableName } = await import("../../agent/host/nftables/gate-rules.js");
   return new GateRules(tableName(cluster, agent), groups, { egress: true, time: true }).build(1);
 }
 
 /** Installs the rules unless an agent is using its own, and returns a description of what it did. */
 async function installRules(config: AgentConfig, warn: (message: string) => void): Promise<string> {
-  const { installShutGate } = await import("../../agent/host/boot-fence.js");
+  const { installShutGate } = await import("../../agent/host/nftables/boot-fence.js");
   const { isClaimed } = await import("../../agent/agent-name.js");
   const { loadHandover } = await import("../../agent/handover-file.js");
-  const { tableName } = await import("../../agent/host/gate-rules.js");
+  const { tableName } = await import("../../agent/host/nftables/gate-rules.js");
   const { HostError } = await import("../../agent/host/host-error.js");
   const table = tableName(config.cluster, config.agent);
   const { ungatedGroups } = await import("../../agent/epoch-file.js");

@@ -1,7 +1,7 @@
 /** Finds the database that listens at a port of this host or, failing that, the stopped one that would. */
 import { readFile, readlink } from "node:fs/promises";
 import { isIP } from "node:net";
-import { hasSystemd } from "../../agent/host/systemctl.js";
+import { hasSystemd } from "../../agent/host/systemd/systemctl.js";
 import { addressesOf } from "../../io/net/addresses-of.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { MYSQL_FAMILY } from "../../kinds/databases/mysql/setup/setup.js";

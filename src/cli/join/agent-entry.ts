@@ -1,7 +1,7 @@
 /** A new group's entry in the agent's file, from the offer and from what this host has. */
 import { BlockList, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { canReset } from "../../agent/host/gate-features.js";
+import { canReset } from "../../agent/host/nftables/gate-features.js";
 import type { Cli } from "../../text/terminal.js";
 import { takeDatabase } from "../database/take.js";
 import type { Machine } from "../setup/machine.js";

@@ -1,10 +1,10 @@
 /** What `agent units` does, for that command, for `join` and for `agent reload`. */
 import { findHolder } from "../../agent/agent-name.js";
 import { loadAgentFile } from "../../agent/checked-file.js";
-import { AGENT_UNIT } from "../../agent/host/database-units.js";
 import { HostError } from "../../agent/host/host-error.js";
-import { installedDropIns } from "../../agent/host/install-units.js";
-import { hasSystemd, mustSucceed } from "../../agent/host/systemctl.js";
+import { AGENT_UNIT } from "../../agent/host/systemd/database-units.js";
+import { installedDropIns } from "../../agent/host/systemd/install-units.js";
+import { hasSystemd, mustSucceed } from "../../agent/host/systemd/systemctl.js";
 import { asRoot, isAgentUnit } from "../../agent/leave/as-root.js";
 import { updateUnits } from "../../agent/units.js";
 import type { AgentConfig } from "../../config/agent-file.js";

@@ -100,7 +100,7 @@ test("an ip that was stopped or killed is replaced, and no opening fails", { ski
 });
 
 test("a request that fails, or ends ip, does not affect those sent with it", { skip }, (t) => {
-  const script = `const { ipBatch } = await import("${new URL("../../../src/agent/host/ip-shell.js", import.meta.url)}");
+  const script = `const { ipBatch } = await import("${new URL("../../../src/agent/host/addresses/ip-shell.js", import.meta.url)}");
     const lines = ["dev lo", "dev absent0", "to nonsense", "dev eth0"];
     for (const { hasFailed, output } of await Promise.all(lines.map((line) => ipBatch(["addr show " + line]))))
       console.log(hasFailed, /"(lo|absent0|nonsense|eth0)"/.exec(output)[1]);`;

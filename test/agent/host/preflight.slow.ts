@@ -19,7 +19,7 @@ import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
 
 const skip = skipWithoutNetns();
-const HELPER = fileURLToPath(new URL("../../../src/agent/host/exabgp-helper.js", import.meta.url));
+const HELPER = fileURLToPath(new URL("../../../src/agent/host/bgp/exabgp-helper.js", import.meta.url));
 const PORTS = { ports: { tcp: 9000 } };
 const on = (device: string, ...all: string[]): Section => ({
   addresses: all.map((address) => ({ address, interface: device })),

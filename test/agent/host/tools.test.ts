@@ -7,13 +7,13 @@ import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Addresses } from "../../../src/agent/host/addresses.js";
-import { BirdRoute } from "../../../src/agent/host/bird.js";
-import { installShutGate } from "../../../src/agent/host/boot-fence.js";
-import { Gate } from "../../../src/agent/host/gate.js";
+import { Addresses } from "../../../src/agent/host/addresses/addresses.js";
+import { BirdRoute } from "../../../src/agent/host/bgp/bird.js";
 import { HostError } from "../../../src/agent/host/host-error.js";
 import { launch } from "../../../src/agent/host/launcher.js";
-import { NftShell } from "../../../src/agent/host/nft-shell.js";
+import { installShutGate } from "../../../src/agent/host/nftables/boot-fence.js";
+import { Gate } from "../../../src/agent/host/nftables/gate.js";
+import { NftShell } from "../../../src/agent/host/nftables/nft-shell.js";
 import {
   HOST_MESSAGE_MAX,
   OUTPUT_BURST,

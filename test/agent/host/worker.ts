@@ -3,7 +3,7 @@
  * holds while the agent is stopped or killed can only be seen from outside. fixture.ts speaks with it.
  */
 import { createInterface } from "node:readline";
-import { AddressFaults } from "../../../src/agent/host/address-faults.js";
+import { AddressFaults } from "../../../src/agent/host/addresses/address-faults.js";
 import { unexpectedOwnerFaults } from "../../../src/agent/host/checks.js";
 import type { HostHandover } from "../../../src/agent/host/contract.js";
 import { LinuxHost } from "../../../src/agent/host/host.js";

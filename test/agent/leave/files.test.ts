@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { EpochFile, epochPath, newGroups } from "../../../src/agent/epoch-file.js";
-import { assignmentsIn } from "../../../src/agent/host/network-files.js";
+import { assignmentsIn } from "../../../src/agent/host/addresses/network-files.js";
 import { withoutEntries } from "../../../src/agent/leave/file-entry.js";
 import { addressSetting, fileWithAddress } from "../../../src/agent/leave/network-files.js";
 import { forgetLeft, forgetPastEpochs, leftGroups, recordLeft } from "../../../src/agent/leave/record.js";

@@ -1,7 +1,7 @@
 /** The listings of `ss` and `nft` that the system test cannot produce: other versions, and other privileges. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mayRedirect } from "../../../src/agent/host/redirections.js";
+import { mayRedirect } from "../../../src/agent/host/nftables/redirections.js";
 import { isMissed, readSockets } from "../../../src/agent/listening/sockets.js";
 
 const TO = { protocol: "tcp", address: "10.0.0.100", port: 80 } as const;

@@ -133,7 +133,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
     // The programs of a database come from the agent's own file, here and below.
     "agent/database-guard.ts",
     // It starts only `ip monitor`, with fixed arguments.
-    "agent/host/address-watch.ts",
+    "agent/host/addresses/address-watch.ts",
     // It starts only this program.
     "agent/reload.ts",
     "config/load-in-child.ts",
@@ -143,7 +143,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
     "kinds/databases/postgresql/session.ts",
   ]);
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
-    "agent/host/systemctl.ts",
+    "agent/host/systemd/systemctl.ts",
     "agent/host/tools.ts",
     // It starts only this program's own helper.
     "agent/leave/as-root.ts",

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
-import { sandboxLines } from "../../../src/agent/host/database-units.js";
+import { sandboxLines } from "../../../src/agent/host/systemd/database-units.js";
 import type { DataJob } from "../../../src/core/agent/database/job.js";
 import { type SiteId, siteId } from "../../../src/core/base/ids.js";
 import type { DataFacts } from "../../../src/core/model/database/data.js";

@@ -1,7 +1,7 @@
 /** The ports of this host that other machines must reach, for an agent and for a witness. */
 import { networkInterfaces } from "node:os";
-import { plain } from "../../../agent/host/neighbours.js";
-import { readRedirections } from "../../../agent/host/redirections.js";
+import { plain } from "../../../agent/host/addresses/neighbours.js";
+import { readRedirections } from "../../../agent/host/nftables/redirections.js";
 import { databasePorts } from "../../../agent/listening/candidates.js";
 import type { AgentConfig } from "../../../config/agent-file.js";
 import type { GroupPorts } from "../../../config/endpoints.js";
