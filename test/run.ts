@@ -126,7 +126,7 @@ if (files.length > 1 && (cases.length > 0 || reportFile !== undefined))
 if (!(limitMs > 0)) refuse(`--minutes is "${minutes}", but must be a positive number`);
 clearProxyVariables();
 process.env["UV_THREADPOOL_SIZE"] ??= "16";
-/** Clusters and the fuzzer need more of the machine than a quarter. `.ci/long` runs two of them at once. */
+/** Clusters and the fuzzer need more of the machine than a quarter. */
 const runsAlone = (file: string): boolean => /^(e2e|upgrade|fuzz)\/.*\.(system|slow)\.js$/.test(file);
 const reports = [
   ...(await runAll(

@@ -19,7 +19,11 @@ export function select(name: string, jobs: readonly Job[], attempts: readonly At
     return found === undefined ? [] : [{ job, cases: [found] }];
   });
   if (byCase.length > 0) return byCase;
-  return whole((job) => job.load !== "benchmark" && job.name.includes(name.replace(/^\.\/(?=.)/, "")));
+  const exact = whole((job) => job.name === name && job.load !== "benchmark");
+  if (exact.length > 0) return exact;
+  // The core only has copies of what the other stages play.
+  const part = name.replace(/^\.\/(?=.)/, "");
+  return whole((job) => job.load !== "benchmark" && job.stage !== "core" && job.name.includes(part));
 }
 
 /** One order for each job, in the order of `jobs`. */

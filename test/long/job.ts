@@ -1,18 +1,16 @@
-/** The unit of a long run: one test file or one program, with one verdict. */
+/** The unit of a long run: a test file, some cases of one, or a program. It has one verdict. */
 
 /**
- * How much of the machine a job takes.
+ * How a job shares the machine.
  *
- * - `cluster`: half of it
- * - `large cluster`: all of it, apart from what proofs take
- * - `component`: a quarter, because it mostly waits for one server
- * - `proof`: what the others leave, at the lowest priority; its verdict does not depend on a real clock
- * - `benchmark`: all of it
+ * - `timed`: it depends on a real clock, so only proofs run beside it
+ * - `proof`: its verdict depends on no clock, so it gets only the CPU time that nobody else wants
+ * - `benchmark`: nothing runs beside it
  */
-export type Load = "cluster" | "large cluster" | "component" | "proof" | "benchmark";
+export type Load = "timed" | "proof" | "benchmark";
 
 export interface Job {
-  /** Unique in a run: a test file's path, or the stage and a word. */
+  /** Unique in a run: a test file's path, with `#` and a word for a part of it; or the stage and a word. */
   readonly name: string;
   readonly stage: string;
   readonly load: Load;
@@ -20,6 +18,12 @@ export interface Job {
   readonly command: readonly string[];
   /** The command ends with test/run.ts, and so takes its options. */
   readonly isTestFile: boolean;
+  /** The cases of its file that it plays. Default: all. */
+  readonly cases?: readonly string[];
+  /** True: other jobs play much the same, so `--all` leaves it out, and its turn comes less often. */
+  readonly isRepeat?: boolean;
+  /** True: another seed makes it play something else, so `--search` plays it. */
+  readonly isSeeded?: boolean;
 }
 
 /** A job, and the cases of it to play. Empty: all. */

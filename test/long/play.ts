@@ -1,24 +1,18 @@
-/** Plays one job in a process group of its own, with its output in a log. */
+/** Plays one job in a control group of its own, with its output in a log. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
+import { Cgroup } from "./cgroup.js";
 import type { Load, Order } from "./job.js";
 import type { Attempt } from "./record.js";
 
 /** A job that takes longer hangs. A proof may get hardly any CPU for a long time, so its real limit is CPU time. */
-const MINUTES_MAX: Readonly<Record<Load, number>> = {
-  cluster: 45,
-  "large cluster": 30,
-  component: 30,
-  proof: 240,
-  benchmark: 240,
-};
+const MINUTES_MAX: Readonly<Record<Load, number>> = { timed: 30, proof: 240, benchmark: 240 };
 const PROOF_CPU_SECONDS_MAX = 3600;
-/** How much longer a job may take when every case is played. */
+/** How much longer a job may take at full size. */
 const ALL_FACTOR = 6;
 /** Lets a test file report its own timeout, and covers what surrounds it. */
-const GRACE_MINUTES = 15;
+const GRACE_MINUTES = 10;
 const CLEAN_UP_MS = 30_000;
 /** The exit code of `timeout`. */
 const TIMED_OUT = 124;
@@ -31,30 +25,16 @@ export interface Setting {
 
 /** The command that plays the order by hand, in the root of a built checkout. */
 export function commandOf({ job, cases }: Order): string[] {
-  return [...job.command, ...cases.map((name) => `--case=${name}`)];
+  const names = cases.length > 0 ? cases : (job.cases ?? []);
+  return [...job.command, ...names.map((name) => `--case=${name}`)];
 }
 
 /** What runs the command at the job's priority. No job relies on a raised one, which many hosts forbid. */
 function priorityOf(load: Load): string[] {
-  if (load === "proof") return ["nice", "-n", "19", "prlimit", `--cpu=${PROOF_CPU_SECONDS_MAX}`];
+  if (load === "proof")
+    return ["nice", "-n", "19", "chrt", "--idle", "0", "prlimit", `--cpu=${PROOF_CPU_SECONDS_MAX}`];
   if (process.getuid?.() !== 0) return [];
   return ["setpriv", "--inh-caps=-sys_nice", "--bounding-set=-sys_nice"];
-}
-
-/** False: no process of the job's group is left. */
-function signalGroup(pid: number | undefined, signal: "SIGKILL" | 0): boolean {
-  try {
-    return pid !== undefined && process.kill(-pid, signal);
-  } catch {
-    return false;
-  }
-}
-
-/** Ends what a job has left behind, after giving it so long to end by itself. */
-async function sweep(pid: number | undefined, graceMs: number): Promise<void> {
-  const endMs = performance.now() + graceMs;
-  while (performance.now() < endMs && signalGroup(pid, 0)) await sleep(100);
-  signalGroup(pid, "SIGKILL");
 }
 
 /** The failed cases, as test/run.ts has reported them so far. */
@@ -63,21 +43,23 @@ function readReport(file: string): string[] | null | undefined {
   return text === "" ? undefined : (JSON.parse(text) as string[] | null);
 }
 
-/** Null: the run was interrupted before anything had failed, so there is no verdict. */
+/** Null: the job was stopped before anything had failed, so there is no verdict. */
 export async function play(
   order: Order,
   log: string,
   { root, variables, signal }: Setting,
-): Promise<Pick<Attempt, "failed"> | null> {
+): Promise<Pick<Attempt, "failed" | "cpuMs"> | null> {
   const { load, isTestFile } = order.job;
   const minutes = MINUTES_MAX[load] * (variables["TEST_ALL"] === "1" ? ALL_FACTOR : 1);
   const report = `${log}.json`;
   // A rare failure may never come back, and the job's own log has only the ends of its clusters' logs.
   const clusterLogs = `${log}.d`;
-  // `timeout` makes the process group, and passes signals on to all of it. It keeps the job in this session:
+  const cgroup = new Cgroup();
+  // `timeout` makes a process group, and passes signals on to all of it. It keeps the job in this session:
   // Linux may share the CPU equally between sessions, whatever their priority.
   const words = [
     ...["--pdeathsig", "TERM"],
+    ...cgroup.entering,
     ...["timeout", "--verbose", "--kill-after=30", `${minutes + GRACE_MINUTES}m`],
     ...priorityOf(load),
     ...commandOf(order),
@@ -101,11 +83,11 @@ export async function play(
   signal.removeEventListener("abort", stop);
   const wasStopped = signal.aborted;
   // A job that was stopped may still be removing its namespaces and servers.
-  await sweep(child.pid, wasStopped || code === TIMED_OUT ? CLEAN_UP_MS : 0);
+  const cpuMs = await cgroup.remove(wasStopped || code === TIMED_OUT ? CLEAN_UP_MS : 0);
   const named = readReport(report) ?? null;
   rmSync(report, { force: true });
   if (wasStopped ? !hadFailed : code === 0) rmSync(clusterLogs, { recursive: true, force: true });
-  if (wasStopped) return hadFailed ? { failed: null } : null;
-  if (code === 0) return { failed: isTestFile ? named : [] };
-  return { failed: named !== null && named.length > 0 ? named : null };
+  if (wasStopped) return hadFailed ? { failed: null, cpuMs } : null;
+  if (code === 0) return { failed: isTestFile ? named : [], cpuMs };
+  return { failed: named !== null && named.length > 0 ? named : null, cpuMs };
 }

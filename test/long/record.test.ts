@@ -12,7 +12,7 @@ import { elapsedMs, summary } from "./summary.js";
 const job = (name: string, stage = "clusters"): Job => ({
   name,
   stage,
-  load: "cluster",
+  load: "timed",
   command: ["node", "run.js", name],
   isTestFile: true,
 });
@@ -24,6 +24,7 @@ const attempt = (name: string, failed: string[] | null, more: Partial<Attempt> =
   failed,
   startMs: 0,
   endMs: 1000,
+  cpuMs: 2000,
   log: "log",
   ...more,
 });
@@ -76,11 +77,12 @@ test("the summary shows each stage's worst verdict, and how to repeat a failed c
   const attempts = [
     attempt("one", ["it's x"]),
     attempt("three", ["z"]),
-    attempt("three", [], { cases: ["z"] }),
+    attempt("three", [], { cases: ["z"], cpuMs: 9000 }),
   ];
-  const text = summary(JOBS, attempts, { TEST_SEED: "7" });
-  assert.match(text, /^ {2}clusters +FAILED +1 of 2 +1 s +aaa$/m);
+  const text = summary(JOBS, attempts, { variables: { TEST_SEED: "7" }, command: ".ci/long" });
+  assert.match(text, /^ {2}clusters +FAILED +1 of 2 +1 s +2 s +aaa$/m);
   assert.match(text, /^ {2}mysql +ok after a repeat +1 of 1/m);
+  assert.match(text, /^costliest:\n +1 s, CPU +9 s +three$/m);
   assert.ok(text.includes(String.raw`.ci/long --repeat 'one::it'\''s x'`), text);
   assert.match(text, /by hand: TEST_SEED=7 node run.js one '--case=it/);
 });

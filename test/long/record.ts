@@ -2,7 +2,7 @@
  * What a long run remembers: a folder named after its commit, with one line for each attempt at a job.
  *
  * Lines are only appended, so a later pass never hides an earlier failure. A commit that continues an earlier commit's
- * run has a link to that folder, and so shares its seed and its attempts.
+ * run has a link to that folder, and so shares its rotation and its attempts.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, realpathSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -17,6 +17,8 @@ export interface Attempt {
   /** Wall-clock times. */
   readonly startMs: number;
   readonly endMs: number;
+  /** User and system time of all its processes. */
+  readonly cpuMs: number;
   readonly log: string;
 }
 
@@ -59,7 +61,7 @@ function contradicts({ commit, cases, failed }: Attempt, earlier: Attempt): bool
 
 export class RunRecord {
   readonly folder: string;
-  /** The commit at which the run began, and from which it takes its seed. */
+  /** The commit at which the run began, and from which it takes its rotation. */
   readonly firstCommit: string;
   readonly attempts: Attempt[] = [];
 
@@ -97,7 +99,7 @@ export class RunRecord {
   /** Where an attempt at the job writes its output. */
   logOf(job: string, startMs: number): string {
     mkdirSync(this.folder, { recursive: true });
-    return join(this.folder, `${job.replaceAll("/", "-")}.${startMs}.log`);
+    return join(this.folder, `${job.replaceAll(/[^\w.]+/g, "-")}.${startMs}.log`);
   }
 
   add(attempt: Attempt): void {

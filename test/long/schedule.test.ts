@@ -20,46 +20,42 @@ async function mixes(loads: readonly Load[], turns = (_at: number) => 1): Promis
     for (let left = turns(seen.length); left > 0; left--) await new Promise(setImmediate);
     running.delete(order);
   };
-  await schedule(loads.map(orderOf), play, new AbortController().signal);
+  await schedule(loads.map(orderOf), play, () => true);
   return seen;
 }
 
-test("two clusters and a proof run at once", async () => {
-  const seen = await mixes(["cluster", "cluster", "cluster", "proof", "proof"]);
-  assert.deepEqual(seen[2], ["cluster", "cluster", "proof"]);
+test("a timed job has one proof beside it, and two proofs run once no timed job is left", async () => {
+  const seen = await mixes(["proof", "proof", "proof", "timed", "timed"], (at) => (at === 2 ? 20 : 1));
+  assert.deepEqual(seen.slice(1, 4), [
+    ["timed", "proof"],
+    ["proof", "timed"],
+    ["proof", "proof"],
+  ]);
 });
 
-test("every job is played once, never beside two clusters unless it is a proof, and a benchmark alone", async () => {
-  const loads = fc.array(
-    fc.constantFrom<Load>("cluster", "large cluster", "component", "proof", "benchmark"),
-  );
+test("every job is played once, never two timed ones at once, and a benchmark alone", async () => {
+  const loads = fc.array(fc.constantFrom<Load>("timed", "proof", "benchmark"));
   const property = fc.asyncProperty(loads, fc.func(fc.integer({ min: 1, max: 4 })), async (all, turns) => {
     const seen = await mixes(all, turns);
     assert.deepEqual(seen.map((mix) => mix.at(-1)).sort(), all.toSorted());
     for (const mix of seen) {
       const count = (load: Load) => mix.filter((one) => one === load).length;
-      assert.ok(
-        4 * count("large cluster") + 2 * count("cluster") + count("component") <= 4 && count("proof") <= 2,
-        mix.join(),
-      );
+      assert.ok(count("timed") <= 1 && mix.length <= 2, mix.join());
       assert.ok(count("benchmark") === 0 || mix.length === 1, mix.join());
     }
   });
   await fc.assert(property);
 });
 
-test("an interrupted run starts nothing more, and waits for what runs", async () => {
-  const interruption = new AbortController();
-  let ended = 0;
-  const play = async () => {
+test("jobs that may no longer start are passed over, and what runs is waited for", async () => {
+  const orders = Array.from({ length: 5 }, () => orderOf("timed"));
+  const ended: number[] = [];
+  let isLate = false;
+  const play = async (order: Order) => {
+    isLate = true;
     await new Promise(setImmediate);
-    interruption.abort();
-    ended++;
+    ended.push(orders.indexOf(order));
   };
-  await schedule(
-    Array.from({ length: 5 }, () => orderOf("cluster")),
-    play,
-    interruption.signal,
-  );
-  assert.equal(ended, 2);
+  await schedule(orders, play, (order) => !isLate || order === orders[3]);
+  assert.deepEqual(ended, [0, 3]);
 });

@@ -1,39 +1,26 @@
-/** Decides which jobs run side by side on two cores. */
+/** Decides which jobs run side by side on two cores: one timed job and one proof, or two proofs, or one benchmark. */
 import type { Load, Order } from "./job.js";
 
-/** Quarters of the machine. Proofs take only what is left over. */
-const SHARE: Readonly<Record<Load, number>> = {
-  cluster: 2,
-  "large cluster": 4,
-  component: 1,
-  proof: 0,
-  benchmark: 4,
-};
-const CAPACITY = 4;
-
-/** Plays the orders, each kind of load in the given order. Starts nothing more once `signal` is aborted. */
+/** Plays the orders, each kind of load in the given order. Passes over those for which `mayStart` has become false. */
 export async function schedule(
   orders: readonly Order[],
   play: (order: Order) => Promise<void>,
-  signal: AbortSignal,
+  mayStart: (order: Order) => boolean,
 ): Promise<void> {
   const waiting = [...orders];
   const running = new Map<Order, Promise<void>>();
 
   const next = (): Order | undefined => {
     const loads = [...running.keys()].map(({ job }) => job.load);
-    const used = loads.reduce((sum, load) => sum + SHARE[load], 0);
-    // Only the first in line may start, so that a stream of small jobs cannot starve a large one.
-    const timed = waiting.find(({ job }) => job.load !== "proof" && job.load !== "benchmark");
-    if (timed !== undefined && used + SHARE[timed.job.load] <= CAPACITY) return timed;
-    const proofsAtOnce = timed === undefined ? 2 : 1;
-    const proof = waiting.find(({ job }) => job.load === "proof");
-    if (proof !== undefined && loads.filter((load) => load === "proof").length < proofsAtOnce) return proof;
-    return running.size === 0 ? waiting[0] : undefined;
+    const first = (load: Load): Order | undefined =>
+      waiting.find((order) => order.job.load === load && mayStart(order));
+    if (loads.length === 2 || loads.includes("benchmark")) return undefined;
+    const timed = loads.includes("timed") ? undefined : first("timed");
+    return timed ?? first("proof") ?? (loads.length === 0 ? first("benchmark") : undefined);
   };
 
   for (;;) {
-    const order = signal.aborted ? undefined : next();
+    const order = next();
     if (order !== undefined) {
       waiting.splice(waiting.indexOf(order), 1);
       running.set(

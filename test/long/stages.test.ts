@@ -1,35 +1,73 @@
-/** The default long run leaves nothing out, and CONTRIBUTING.md names all of it. */
+/** The long run leaves nothing out, its core and its rotation are sound, and CONTRIBUTING.md names all of it. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SCRIPTS } from "../scripts.js";
 import { TEST_SOURCES, testFiles } from "../support/test-files.js";
-import { allJobs, DEFAULT_GROUPS, GROUPS, seedOf } from "./stages.js";
+import { CORE } from "./core.js";
+import { rotation } from "./rotation.js";
+import { allJobs, GROUPS, ROTATING_GROUPS, seedOf } from "./stages.js";
 
-const jobs = allJobs(5_000_000);
-const defaults = jobs.filter(({ stage }) => DEFAULT_GROUPS.some((group) => GROUPS[group]?.includes(stage)));
-const names = defaults.map(({ name }) => name);
+const jobs = allJobs(1);
+const rotating = jobs.filter(({ stage }) => ROTATING_GROUPS.some((group) => GROUPS[group]?.includes(stage)));
+const targets = rotating.map(({ name }) => name.split("#")[0]);
+const jobOf = (name: string) => jobs.find((job) => job.name === name) ?? assert.fail(name);
 
-test("every slow file is in the default run, and no benchmark is", () => {
-  for (const file of testFiles(["slow"])) assert.ok(names.includes(`test/${file}`), file);
-  assert.ok(defaults.every(({ load }) => load !== "benchmark"));
+test("every slow file takes its turn, and no benchmark does", () => {
+  for (const file of testFiles(["slow"])) assert.ok(targets.includes(`test/${file}`), file);
+  assert.ok(rotating.every(({ load }) => load !== "benchmark"));
   assert.equal(new Set(jobs.map(({ name }) => name)).size, jobs.length);
   assert.deepEqual([...new Set(jobs.map(({ stage }) => stage))], Object.values(GROUPS).flat());
 });
 
-test("the gate's files are played again only if the full scale lengthens them, also through a helper", () => {
-  assert.ok(names.includes("test/core/raft/chaos.test.ts"));
-  assert.ok(!names.includes("test/project/tidy.test.ts"));
-  const viaHelper = testFiles(["test", "system"]).filter((file) =>
-    readFileSync(join(TEST_SOURCES, file), "utf8").includes('from "./mixed-' + 'releases.js"'),
-  );
-  assert.ok(viaHelper.length > 0 && viaHelper.every((file) => names.includes(`test/${file}`)));
+test("every file and case that the core names exists, and is played", () => {
+  for (const [rule, target, testCase] of CORE) {
+    const { cases } = jobOf(`${target}#core`);
+    if (testCase === undefined) {
+      assert.deepEqual(cases, [], `${rule}: another line narrows ${target}`);
+      continue;
+    }
+    const isInPart = rotating.some((job) => job.name.startsWith(target) && job.cases?.includes(testCase));
+    // A file may put a database's name before a case's.
+    const written = `"${testCase.replace(/^\w+: /, "")}"`;
+    const isInText = readFileSync(join(TEST_SOURCES, "..", target), "utf8").includes(written);
+    assert.ok(isInPart || isInText, `${rule}: ${target} has no case "${testCase}"`);
+    assert.ok(cases?.includes(testCase), rule);
+  }
 });
 
-test("the tests that force a MySQL rejoin after a purge and a restored primary's missed reading are always played", () => {
-  for (const file of ["kinds/databases/mysql-rebuild.slow.ts", "sim/data-restores.system.ts"])
-    assert.ok(names.includes(`test/${file}`), file);
+test("each commit has an order of its own, whose start has the same share of every stage", () => {
+  const orders = ["4878d007aaaaaaaa", "7ade74fa2fec0855"].map((commit) => rotation(rotating, seedOf(commit)));
+  assert.deepEqual(rotation(rotating, seedOf("4878d007aaaaaaaa")), orders[0]);
+  assert.notDeepEqual(orders[0], orders[1]);
+  for (const order of orders) {
+    assert.deepEqual(order.map(({ name }) => name).sort(), rotating.map(({ name }) => name).sort());
+    const distinct = order.filter((job) => !job.isRepeat);
+    const half = distinct.slice(0, distinct.length / 2);
+    for (const stage of new Set(distinct.map((job) => job.stage))) {
+      const count = (among: typeof jobs) => among.filter((job) => job.stage === stage).length;
+      assert.ok(Math.abs(count(half) - count(distinct) / 2) <= 1 + count(distinct) / 20, stage);
+    }
+  }
+});
+
+test("every job's turn comes, even if each run plays only a tenth of them", () => {
+  const waiting = new Set(rotating);
+  for (let seed = 0; waiting.size > 0; seed++) {
+    assert.ok(seed < 1000, `never played: ${[...waiting].map(({ name }) => name)}`);
+    for (const job of rotation(rotating, seed).slice(0, rotating.length / 10)) waiting.delete(job);
+  }
+});
+
+test("the gate's files are played again only if the full scale lengthens them, also through a helper", () => {
+  assert.ok(targets.includes("test/core/raft/chaos.test.ts"));
+  assert.ok(!targets.includes("test/project/tidy.test.ts"));
+  const viaHelper = testFiles(["test", "system"]).filter(
+    (file) =>
+      file.startsWith("sim/") && readFileSync(join(TEST_SOURCES, file), "utf8").includes('"./seeds.js"'),
+  );
+  assert.ok(viaHelper.length > 0 && viaHelper.every((file) => targets.includes(`test/${file}`)));
 });
 
 test("every program that a job starts is listed", () => {
@@ -40,10 +78,10 @@ test("every program that a job starts is listed", () => {
     );
 });
 
-test("the simulator plays each mode with other seeds for each commit", () => {
+test("a search plays each mode of the simulator with other seeds for each commit", () => {
   const seedsOf = (commit: string) =>
     allJobs(seedOf(commit))
-      .filter(({ stage }) => stage === "sim")
+      .filter(({ stage, isSeeded }) => stage === "sim" && isSeeded)
       .flatMap(({ command }) => {
         const value = (option: string) => Number(command[command.indexOf(option) + 1]);
         return Array.from({ length: value("--seeds") }, (_, at) => value("--first") + at);
@@ -53,7 +91,7 @@ test("the simulator plays each mode with other seeds for each commit", () => {
   assert.equal(new Set(seeds).size, seeds.length);
   for (const option of ["--year", "--data", "--hostile", "--twice"])
     assert.ok(
-      defaults.some(({ command }) => command.includes(option)),
+      rotating.some(({ command }) => command.includes(option)),
       option,
     );
 });

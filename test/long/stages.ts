@@ -1,12 +1,17 @@
 /** The groups and stages of `.ci/long`, and their jobs. CONTRIBUTING.md describes them. */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { batchesOf } from "../e2e/databases/batches.js";
+import { SERVERS } from "../e2e/databases/servers.js";
+import { LAB_DATABASES } from "../e2e/harness/lab/databases.js";
 import { TEST_SOURCES, testFiles } from "../support/test-files.js";
 import { LATEST } from "../upgrade/released.js";
+import { coreJobs } from "./core.js";
 import type { Job, Load } from "./job.js";
 
-/** In the order in which they start. Short jobs come last, so that both cores stay busy to the end. */
+/** The stages of each group. */
 export const GROUPS: Readonly<Record<string, readonly string[]>> = {
+  always: ["core"],
   databases: ["postgresql", "patroni", "mysql", "mariadb", "redis", "valkey", "drivers"],
   slow: [
     "first",
@@ -25,7 +30,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   benchmarks: ["start", "cost", "failover", "peers", "harm", "scale", "changes"],
 };
 
-export const DEFAULT_GROUPS: readonly string[] = ["databases", "slow", "proofs"];
+export const ROTATING_GROUPS: readonly string[] = ["databases", "slow", "proofs"];
 
 /** The stage of a `.slow` file, by the start of its path. The first match counts. */
 const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
@@ -50,16 +55,6 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
   ["sim/", "simulated"],
 ];
 
-/** One such cluster keeps both cores busy, so it would lose its leases or its leader beside another. */
-const LARGE_CLUSTERS: readonly string[] = [
-  "e2e/databases/patroni-members.slow.ts",
-  "e2e/dashboard/many-groups.slow.ts",
-  "e2e/members.slow.ts",
-  "e2e/ordeals/scale.slow.ts",
-  "e2e/postgresql-guide.slow.ts",
-  "e2e/services.slow.ts",
-];
-
 /** What must surround the tests of a stage. */
 const WRAPPERS: Readonly<Record<string, string>> = {
   compose: ".ci/containers/with-podman",
@@ -74,49 +69,87 @@ const SIM_MODES: readonly (readonly [mode: string, options: readonly string[], s
   ["data", ["--data"], 100],
   ["hostile", ["--hostile"], 40],
 ];
-/** An interrupted run loses at most this many seeds. A multiple of the simulator's batch. */
-const SEEDS_PER_JOB = 100;
-const FUZZ_SHARDS = 4;
+/** The simulator's batch. */
+const SEEDS_PER_JOB = 20;
+const FUZZ_SHARDS = 12;
+/** The option of Node.js that gives fast-check the run's seed. The runner passes it on to the test file. */
+const SEED_PROPERTIES = `--import=${new URL("./seed-properties.js", import.meta.url)}`;
 
-/** Above the seeds that people type and tests store, and small enough for `TEST_SEED`. */
+/** Draws the rotation, and the seeds of a search: above those of a verdict, and small enough for `TEST_SEED`. */
 export function seedOf(commit: string): number {
   return 1_000_000 + (Number.parseInt(commit.slice(0, 12), 16) % 900_000_000);
+}
+
+/** By a file below `test`: what it imports. Files below `test` are named in the same way, and packages by name. */
+const imports = new Map<string, readonly string[]>();
+
+function importsOf(file: string): readonly string[] {
+  if (file.startsWith("..") || !file.endsWith(".ts")) return [];
+  if (!imports.has(file)) {
+    const lines = readFileSync(join(TEST_SOURCES, file), "utf8").matchAll(/^[i}].* from "(.*)";$/gm);
+    const named = (path: string): string =>
+      path.startsWith(".") ? join(dirname(file), path.replace(/js$/, "ts")) : path;
+    imports.set(
+      file,
+      [...lines].map(([, path = ""]) => named(path)),
+    );
+  }
+  return imports.get(file) ?? [];
+}
+
+/** Whether the file imports that module, directly or through other files of `test`. */
+function reaches(file: string, module: string): boolean {
+  const found = new Set([file]);
+  for (const one of found) for (const imported of importsOf(one)) found.add(imported);
+  return found.has(module);
 }
 
 function testJob(file: string, stage: string): Job {
   const tier = /\.(system|slow)\.ts$/.exec(file)?.[1];
   const wrapper = WRAPPERS[stage];
   const name = `test/${file}`;
-  const isCluster = /^(e2e|upgrade|fuzz)\//.test(file) && tier !== undefined;
-  const clusterLoad = LARGE_CLUSTERS.includes(file) ? "large cluster" : "cluster";
+  const hasProperties = reaches(file, "fast-check");
   return {
     name,
     stage,
-    load: /^(sim|core)\//.test(file) ? "proof" : isCluster ? clusterLoad : "component",
+    load: /^(sim|core)\//.test(file) ? "proof" : "timed",
     command: [
       ...(wrapper === undefined ? [] : [wrapper]),
-      ...["node", "dist/test/run.js", ...(tier === undefined ? [] : [`--${tier}`]), name],
+      ...["node", ...(hasProperties ? [SEED_PROPERTIES] : [])],
+      ...["dist/test/run.js", ...(tier === undefined ? [] : [`--${tier}`]), name],
     ],
     isTestFile: true,
+    isSeeded: hasProperties || reaches(file, "support/rotation.ts"),
   };
 }
 
-/** Whether `TEST_SCALE` lengthens the file. The gate has already played all of the others. */
-function isScaled(file: string, seen: Set<string> = new Set()): boolean {
-  if (file === "support/scale.ts") return true;
-  if (file.startsWith("..") || seen.has(file)) return false;
-  seen.add(file);
-  const imports = readFileSync(join(TEST_SOURCES, file), "utf8").matchAll(/^[i}].* from "(\..*)\.js";$/gm);
-  return [...imports].some(([, path]) => isScaled(join(dirname(file), `${path}.ts`), seen));
+/** A file that would take much of the budget is divided into several jobs. */
+function partsOf(job: Job, seed: number): Job[] {
+  if (job.name === "test/e2e/guided-databases.slow.ts")
+    return Object.keys(LAB_DATABASES).map((name) => ({
+      ...job,
+      name: `${job.name}#${name}`,
+      cases: [`the guided path leads ${name} to a failover`],
+    }));
+  const server = SERVERS.find(({ name }) => job.name === `test/e2e/databases/${name}.slow.ts`);
+  if (server === undefined) return [job];
+  return batchesOf(server, seed).map(({ cases, isRepeat, isRandom }) => ({
+    ...job,
+    name: `${job.name}#${cases[0]}`,
+    cases,
+    isRepeat,
+    isSeeded: isRandom,
+  }));
 }
 
-function testJobs(): Job[] {
+function testJobs(seed: number): Job[] {
   const stageOf = (file: string): string =>
     STAGE_BY_PATH.find(([start]) => file.startsWith(start))?.[1] ?? "components";
   return [
-    ...testFiles(["slow"]).map((file) => testJob(file, stageOf(file))),
+    ...testFiles(["slow"]).flatMap((file) => partsOf(testJob(file, stageOf(file)), seed)),
+    // The gate has already played all that `TEST_SCALE` does not lengthen.
     ...testFiles(["test", "system"])
-      .filter((file) => isScaled(file))
+      .filter((file) => reaches(file, "support/scale.ts"))
       .map((file) => testJob(file, "properties")),
   ];
 }
@@ -124,7 +157,8 @@ function testJobs(): Job[] {
 /** `name` starts with the stage. */
 function program(name: string, load: Load, line: string): Job {
   const command = ["node", "dist/test/launch.js", ...line.split(" ")];
-  return { name, stage: name.split("/")[0] ?? name, load, command, isTestFile: false };
+  const isSeeded = command.includes("--seed");
+  return { name, stage: name.split("/")[0] ?? name, load, command, isTestFile: false, isSeeded };
 }
 
 /** No two jobs share a seed. */
@@ -137,7 +171,7 @@ function simJobs(seed: number): Job[] {
       const range = ["--seeds", `${count}`, "--first", `${first}`, "--workers", "1"];
       const command = ["node", "dist/sim/main.js", ...options, ...range];
       const name = `sim/${mode}-${done / SEEDS_PER_JOB + 1}`;
-      jobs.push({ name, stage: "sim", load: "proof", command, isTestFile: false });
+      jobs.push({ name, stage: "sim", load: "proof", command, isTestFile: false, isSeeded: true });
       first += count;
     }
   }
@@ -152,10 +186,10 @@ function proofJobs(seed: number): Job[] {
     program("mutants/sample", "proof", "prove mutants --sample --workers 1"),
     program("explore/scenarios", "proof", "prove scenarios test/scenario"),
     program("explore/histories", "proof", `prove explore --seconds 60 --seed ${seed}`),
-    program("storage/crash", "component", "prove storage:crash --rounds 60"),
+    program("storage/crash", "timed", "prove storage:crash --rounds 60"),
     program("storage/exhaustive", "proof", "prove storage:exhaustive --bits one --jobs 1"),
     // Some readers wait for a socket or a process, which the lowest priority would make look like a hang.
-    ...Array.from({ length: FUZZ_SHARDS }, (_, at) => program(`fuzz/${at + 1}`, "cluster", fuzz(at + 1))),
+    ...Array.from({ length: FUZZ_SHARDS }, (_, at) => program(`fuzz/${at + 1}`, "timed", fuzz(at + 1))),
   ];
 }
 
@@ -176,7 +210,9 @@ function benchmarkJobs(): Job[] {
 
 /** Every job, in the order of `GROUPS`. */
 export function allJobs(seed: number): Job[] {
-  const jobs = [...testJobs(), ...proofJobs(seed), ...benchmarkJobs()];
+  const jobs = [...testJobs(seed), ...proofJobs(seed), ...benchmarkJobs()];
   const stages = Object.values(GROUPS).flat();
-  return jobs.sort((one, other) => stages.indexOf(one.stage) - stages.indexOf(other.stage));
+  return [...coreJobs(jobs), ...jobs].sort(
+    (one, other) => stages.indexOf(one.stage) - stages.indexOf(other.stage),
+  );
 }

@@ -5,6 +5,12 @@ import { commandOf } from "./play.js";
 import { type Attempt, hasFailed, type Standing, standingOf, type Verdict } from "./record.js";
 import { GROUPS } from "./stages.js";
 
+export interface Run {
+  readonly variables: Readonly<Record<string, string>>;
+  /** The command line that continues it. */
+  readonly command: string;
+}
+
 /** The worst first: a stage has the verdict of its worst job. */
 const WORDS: Readonly<Record<Verdict, string>> = {
   failed: "FAILED",
@@ -13,6 +19,9 @@ const WORDS: Readonly<Record<Verdict, string>> = {
   fixed: "ok on a later commit",
   ok: "ok",
 };
+
+/** How many of the jobs that took the most CPU time are named. */
+const COSTLIEST = 10;
 
 export const short = (commit: string): string => commit.slice(0, 8);
 
@@ -28,6 +37,13 @@ export function elapsedMs(attempts: readonly Attempt[]): number {
     untilMs = Math.max(untilMs, endMs);
   }
   return sum;
+}
+
+const cpuMsOf = (attempts: readonly Attempt[]): number => attempts.reduce((sum, { cpuMs }) => sum + cpuMs, 0);
+
+/** The wall time and the CPU time of one attempt, in columns. */
+export function times({ startMs, endMs, cpuMs }: Attempt): string {
+  return `${duration(endMs - startMs).padStart(7)}, CPU ${duration(cpuMs).padStart(6)}`;
 }
 
 const quoted = (word: string): string =>
@@ -51,13 +67,19 @@ function row(name: string, standings: readonly Standing[]): string {
     WORDS[worst ?? "waiting"].padEnd(21),
     `${played} of ${standings.length}`.padStart(10),
     duration(elapsedMs(attempts)).padStart(8),
+    duration(cpuMsOf(attempts)).padStart(8),
     ` ${commits.join(", ")}`,
   ]
     .join(" ")
     .trimEnd();
 }
 
-function details(job: Job, standing: Standing, variables: Readonly<Record<string, string>>): string[] {
+function costliest(attempts: readonly Attempt[]): string[] {
+  const first = attempts.toSorted((one, other) => other.cpuMs - one.cpuMs).slice(0, COSTLIEST);
+  return first.length === 0 ? [] : ["", "costliest:", ...first.map((one) => `${times(one)}  ${one.job}`)];
+}
+
+function details(job: Job, standing: Standing, { variables, command }: Run): string[] {
   const { verdict, failed, attempts } = standing;
   if (verdict === "ok" || verdict === "waiting") return [];
   const lines = ["", `${WORDS[verdict]}: ${job.name}`];
@@ -68,27 +90,24 @@ function details(job: Job, standing: Standing, variables: Readonly<Record<string
   if (verdict !== "failed") return lines;
   return [
     ...lines,
-    `  repeat:  .ci/long ${variables["TEST_ALL"] === "1" ? "--all " : ""}--repeat ${(failed?.map((name) => caseName(job, name)) ?? [job.name]).map(quoted).join(" ")}`,
+    `  repeat:  ${command} --repeat ${(failed?.map((name) => caseName(job, name)) ?? [job.name]).map(quoted).join(" ")}`,
     `  by hand: ${byHand({ job, cases: failed ?? [] }, variables)}`,
   ];
 }
 
-/** A row for each group and stage among `jobs`, then every job that has ever failed. */
-export function summary(
-  jobs: readonly Job[],
-  attempts: readonly Attempt[],
-  variables: Readonly<Record<string, string>>,
-): string {
+/** A row for each group and stage among `jobs`, the costliest jobs, and every job that has ever failed. */
+export function summary(jobs: readonly Job[], attempts: readonly Attempt[], run: Run): string {
   const of = (stages: readonly string[]): Standing[] =>
     jobs.filter(({ stage }) => stages.includes(stage)).map(({ name }) => standingOf(name, attempts));
   const lines = [
-    `${"".padEnd(14)} ${"verdict".padEnd(21)} ${"jobs".padStart(10)} ${"time".padStart(8)}  commits`,
+    `${"".padEnd(14)} ${"verdict".padEnd(21)} ${"jobs".padStart(10)} ${"time".padStart(8)} ${"CPU".padStart(8)}  commits`,
   ];
   for (const [group, stages] of Object.entries(GROUPS)) {
     if (of(stages).length > 0) lines.push(row(group, of(stages)));
     for (const stage of stages) if (of([stage]).length > 0) lines.push(row(`  ${stage}`, of([stage])));
   }
   lines.push(row("in all", of(Object.values(GROUPS).flat())));
-  for (const job of jobs) lines.push(...details(job, standingOf(job.name, attempts), variables));
+  lines.push(...costliest(attempts.filter(({ job }) => jobs.some(({ name }) => name === job))));
+  for (const job of jobs) lines.push(...details(job, standingOf(job.name, attempts), run));
   return lines.join("\n");
 }

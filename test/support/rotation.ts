@@ -1,6 +1,6 @@
 /**
- * What a long run varies. `.ci/long` derives `TEST_SEED` from the commit's hash, so each commit plays other cases and
- * faults, and a repeat plays the same. `TEST_ALL=1` plays the cases that otherwise take turns.
+ * What a long run can vary. `TEST_SEED` chooses random faults and inputs; only `.ci/long --search` changes it.
+ * `TEST_ALL=1` plays the ordeals at their full size.
  */
 const given = process.env["TEST_SEED"] || "1";
 if (!/^\d{1,9}$/.test(given))

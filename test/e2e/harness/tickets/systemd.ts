@@ -12,14 +12,12 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { skipWithoutNetns } from "../../../support/netns.js";
+import { OWN_CGROUP } from "../../../support/own-cgroup.js";
 import { until } from "../../../support/until.js";
 import type { Host } from "./host.js";
 
 const SYSTEMD = "/lib/systemd/systemd";
 export const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-const CGROUPS = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].find((path) =>
-  existsSync(`${path}/cgroup.controllers`),
-);
 /** Where the host sees the checkout. */
 export const INSTALLED = "/opt/pointsman";
 
@@ -83,7 +81,7 @@ while grep -q 'populated 1' "$0/cgroup.events"; do sleep 0.02; done
 find "$0" -depth -type d -delete`;
 
 export function skipWithoutSystemd(): string | false {
-  const isThere = existsSync(SYSTEMD) && CGROUPS !== undefined;
+  const isThere = existsSync(SYSTEMD) && OWN_CGROUP !== undefined;
   return isThere || process.env["CI"] === "true" ? skipWithoutNetns() : "needs systemd and cgroup v2";
 }
 
@@ -92,7 +90,7 @@ export class Systemd {
   readonly log: string;
   readonly #host: Host;
   readonly #prepare: string;
-  readonly #cgroup = `${CGROUPS}/pointsman-test-${randomUUID()}`;
+  readonly #cgroup = `${OWN_CGROUP}/pointsman-test-${randomUUID()}`;
   /** Of process 1, as this process sees it; null while the host is off. */
   #pid: number | null = null;
 

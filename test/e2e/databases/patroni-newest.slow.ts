@@ -1,4 +1,4 @@
-/** Redis: restores, full disks, TLS and its own cases. */
+/** The database cases on Patroni with the newest PostgreSQL. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

@@ -1,4 +1,4 @@
-/** Debian's PostgreSQL: restores and full disks. */
+/** The database cases on MariaDB. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

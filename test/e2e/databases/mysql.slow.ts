@@ -1,4 +1,4 @@
-/** MariaDB: restores, full disks, TLS and its own cases. */
+/** The database cases on MySQL. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

@@ -1,4 +1,4 @@
-/** The newest PostgreSQL: restores and full disks. */
+/** The database cases on Patroni. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

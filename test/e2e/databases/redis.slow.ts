@@ -1,4 +1,4 @@
-/** Redis: random faults in a row. */
+/** The database cases on Redis. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

@@ -1,4 +1,4 @@
-/** MariaDB: first starts, switchovers, failovers and rejoins. */
+/** The database cases on Debian's PostgreSQL. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

@@ -1,4 +1,4 @@
-/** Valkey: restores, full disks, TLS and its own cases. */
+/** The database cases on Valkey. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

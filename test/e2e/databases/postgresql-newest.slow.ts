@@ -1,4 +1,4 @@
-/** MySQL: first starts, switchovers, failovers and rejoins. */
+/** The database cases on the newest PostgreSQL. */
 import { testCasesOf } from "./suite.js";
 
 testCasesOf(import.meta.url);

@@ -1,4 +1,0 @@
-/** MySQL: restores, full disks, TLS and its own cases. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

@@ -1,4 +1,0 @@
-/** Patroni: first starts, hooks, and a site with two members. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

@@ -1,4 +1,0 @@
-/** Patroni: switchovers, failovers and rejoins. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

@@ -1,4 +1,0 @@
-/** Patroni: restores and full disks. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

@@ -1,4 +1,0 @@
-/** Debian's PostgreSQL: crashes, freezes and overload. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

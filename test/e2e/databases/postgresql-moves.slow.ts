@@ -1,4 +1,0 @@
-/** Debian's PostgreSQL: switchovers, failovers and rejoins with asynchronous replication. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

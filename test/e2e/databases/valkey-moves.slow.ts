@@ -1,4 +1,0 @@
-/** Valkey: first starts, switchovers, failovers and rejoins. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);

@@ -1,4 +1,0 @@
-/** Valkey: random faults in a row. */
-import { testCasesOf } from "./suite.js";
-
-testCasesOf(import.meta.url);
