@@ -10,12 +10,12 @@ import { type TestContext, test } from "node:test";
 import { until } from "../support/until.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command, type Ended } from "./harness/command.js";
-import { GROUP, WITNESSES } from "./harness/document.js";
+import { CALM_FAST, GROUP, WITNESSES } from "./harness/document.js";
 import { ON_LOOPBACK } from "./harness/machine.js";
 
 const ROUNDS = 2;
 /** A leader whose followers stand still steps down after so long. The write needs only a few round trips of it. */
-const TIMINGS = { profile: "fast", electionMin: "4s", electionMax: "5s", viewTimeout: "12s" };
+const TIMINGS = { ...CALM_FAST, electionMin: "4s", electionMax: "5s", viewTimeout: "12s" };
 
 function pipeTo(address: string, socket: Socket): void {
   const [host = "", port = ""] = address.split(":");

@@ -99,10 +99,14 @@ test("abort refuses to take a forced failover back to the dead site", async () =
       await cluster.settled("w-c", "a");
       await cluster.kill("a/web");
       await untilAccepted("switchover", "--to", "b", "--primary-down");
-      await until("the fence has begun", async () => {
-        const { plan } = await cluster.group(await cluster.leader(), GROUP);
-        return plan?.steps.some(({ step, attempt }) => step === "fence" && attempt > 0) === true;
-      });
+      await until(
+        "the fence has begun",
+        async () => {
+          const { plan } = await cluster.group(await cluster.leader(), GROUP);
+          return plan?.steps.some(({ step, attempt }) => step === "fence" && attempt > 0) === true;
+        },
+        { everyMs: 50 },
+      );
       const { exit, stderr } = await run("abort");
       assert.notEqual(exit, 0);
       assert.match(stderr, /cannot go back to site a, which has not recovered/);

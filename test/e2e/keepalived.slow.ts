@@ -16,7 +16,7 @@ import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
 import { COMMAND, withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
-import { GROUP, type Section } from "./harness/document.js";
+import { CALM_FAST, GROUP, type Section } from "./harness/document.js";
 import { siteMachine } from "./harness/machine.js";
 
 /** By their numbers in the lab, behind the witnesses. */
@@ -79,7 +79,7 @@ test("a Keepalived pair at each site", {
     },
     extra: {
       timings: {
-        profile: "fast",
+        ...CALM_FAST,
         electionMin: "2s",
         electionMax: "3s",
         viewTimeout: "8s",

@@ -113,7 +113,7 @@ async function moveUntil(
       });
       leader = WITNESSES.find((id) => id === begun.leader) ?? assert.fail("no witness began the step");
       // The step is given the time to touch what it touches.
-      await until(`${step} is under way`, () => isUnderWay(props, step, epoch));
+      await until(`${step} is under way`, () => isUnderWay(props, step, epoch), { everyMs: 50 });
     }
     await strike(leader);
     return { epoch, struck: leader };

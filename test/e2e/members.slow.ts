@@ -4,6 +4,7 @@
  * all, in the words of docs/operate/members.md; at the end the ledger compares what the clients were told with what
  * every member has.
  */
+
 import assert from "node:assert/strict";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,6 +14,7 @@ import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command, type Ended } from "./harness/command.js";
+import { CALM_FAST } from "./harness/document.js";
 import { LOOPBACK, ON_LOOPBACK } from "./harness/machine.js";
 import { seed } from "./harness/seed.js";
 import { testimonies } from "./harness/testimony.js";
@@ -98,7 +100,7 @@ test("members come and go under load with a state of 50 MB, and no acknowledged 
     embeddedDns: true,
     startServices: false,
     // Calmer still than the other scenes: a loaded machine takes seconds of processor time for each state of 50 MB.
-    extra: { timings: { profile: "fast", electionMin: "4s", electionMax: "6s", viewTimeout: "16s" } },
+    extra: { timings: { ...CALM_FAST, electionMin: "4s", electionMax: "6s", viewTimeout: "16s" } },
     beforeStart: async (cluster: Cluster) => void (await seed(cluster, FILLING)),
   };
   await withCluster(options, async (cluster) => {

@@ -18,7 +18,7 @@ import { skipPowerdns, startPowerdns } from "../support/powerdns.js";
 import { until } from "../support/until.js";
 import { Cluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
-import { ADDRESS, WITNESSES } from "./harness/document.js";
+import { ADDRESS, CALM_FAST, WITNESSES } from "./harness/document.js";
 import { LOOPBACK, type Machine } from "./harness/machine.js";
 import { BACKENDS, brokenHaproxyConfig, LEADER, type Row, rowsOf } from "./harness/preflight/rows.js";
 import { SECRET, Zones } from "./harness/preflight/zones.js";
@@ -99,7 +99,7 @@ async function begin(t: TestContext) {
     machines: { "w-a": machine("w-a"), "w-b": machine("w-b"), "w-c": machine("w-c") },
     groups: Object.fromEntries(rows.map(groupOf)),
     extra: {
-      timings: { profile: "fast", electionMin: "3s", electionMax: "5s", viewTimeout: "12s" },
+      timings: { ...CALM_FAST, electionMin: "3s", electionMax: "5s", viewTimeout: "12s" },
       probes: { interval: "2s", timeout: "2s" },
     },
     startServices: false,

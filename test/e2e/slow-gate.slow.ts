@@ -45,7 +45,7 @@ for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
     chmodSync(join(directory, "nft"), 0o755);
     const setup: SceneOptions = {
       ...TEST_OPTIONS,
-      timings: { ...TEST_OPTIONS.timings, profile, lease: `${leaseMs}ms`, renewEvery },
+      timings: { ...TEST_OPTIONS.timings, tick: undefined, profile, lease: `${leaseMs}ms`, renewEvery },
       environment: { PATH: `${directory}:${process.env["PATH"]}` },
       group: {},
       hooks: {},

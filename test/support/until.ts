@@ -4,10 +4,18 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 
+const PAUSE_MS = { least: 50, most: 500 };
+/** Between those limits, the pause is this share of the wait so far, so it lengthens a wait by no more than that. */
+const PAUSE_SHARE = 0.05;
+
 export interface UntilOptions {
   /** Default 90 s: far more than anything takes on a machine that is not overloaded. */
   readonly timeoutMs?: number;
-  readonly everyMs?: number;
+  /**
+   * A fixed pause, for a state that passes or a time that is measured. By default the pause grows if `look` returns a
+   * promise, because asking another process loads the machine.
+   */
+  readonly everyMs?: number | undefined;
 }
 
 /**
@@ -19,21 +27,25 @@ export async function until<T>(
   look: () => Promise<T | false | null | undefined> | T | false | null | undefined,
   options: UntilOptions = {},
 ): Promise<T> {
-  const { timeoutMs = 90_000, everyMs = 50 } = options;
-  const deadlineMs = performance.now() + timeoutMs;
+  const { timeoutMs = 90_000, everyMs } = options;
+  const startMs = performance.now();
+  let mostMs = PAUSE_MS.least;
   let last: unknown;
   for (;;) {
     try {
-      const seen = await look();
+      const pending = look();
+      if (pending instanceof Promise) mostMs = PAUSE_MS.most;
+      const seen = await pending;
       if (seen !== false && seen !== null && seen !== undefined) return seen;
       last = seen;
     } catch (error) {
       last = error;
     }
-    if (performance.now() > deadlineMs) {
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs > timeoutMs) {
       throw new Error(`within ${timeoutMs / 1000} s it did not happen: ${what} (last: ${String(last)})`);
     }
-    await sleep(everyMs);
+    await sleep(everyMs ?? Math.min(mostMs, Math.max(PAUSE_MS.least, PAUSE_SHARE * waitedMs)));
   }
 }
 

@@ -16,6 +16,14 @@ export const NAME = `www.${ZONE}`;
 /** What the name says for each site (addresses of RFC 5737, for documentation). */
 export const ADDRESS: Readonly<Record<SiteName, string>> = { a: "192.0.2.10", b: "198.51.100.20" };
 
+/** The short waits of the profile `fast`, without its many wake-ups, which cost CPU time and prove nothing. */
+export const CALM_FAST = {
+  profile: "fast",
+  tick: "100ms",
+  heartbeat: "200ms",
+  viewInterval: "500ms",
+} as const;
+
 export interface WitnessPlace {
   readonly id: string;
   readonly machine: Machine;
@@ -68,8 +76,8 @@ export function writeDocument(parts: DocumentParts): string {
     sites: [...SITES],
     // Tests choose who leads, and it stays there.
     leaders: witnesses.map(({ id }) => id),
-    // Calmer than the profile: beside another cluster, a process or a disk can stand still for a second.
-    timings: { profile: "fast", electionMin: "2s", electionMax: "3s", viewTimeout: "8s" },
+    // On a busy machine, a process or a disk can stand still for a second.
+    timings: { ...CALM_FAST, electionMin: "2s", electionMax: "3s", viewTimeout: "8s" },
     // A killed service refuses at once, so only silence takes longer to notice.
     probes: { interval: "200ms", timeout: "2s" },
     ...(witnesses.some(({ dns }) => dns !== null) ? { dns: { zones: { [ZONE]: embedded } } } : {}),

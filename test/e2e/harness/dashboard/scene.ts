@@ -9,7 +9,7 @@ import { removeDirectory, temporaryDirectory } from "../../../support/directorie
 import { freePort } from "../../../support/ports.js";
 import { until } from "../../../support/until.js";
 import { Cluster } from "../cluster.js";
-import { type Section, WITNESSES, ZONE } from "../document.js";
+import { CALM_FAST, type Section, WITNESSES, ZONE } from "../document.js";
 import { Hooks } from "../hooks.js";
 import { ON_LOOPBACK } from "../machine.js";
 
@@ -68,7 +68,7 @@ export async function startScene({
     extra: {
       cluster: "acme",
       timings: {
-        profile: "fast",
+        ...CALM_FAST,
         electionMin: `${electionSeconds}s`,
         electionMax: `${1.5 * electionSeconds}s`,
         viewTimeout: `${4 * electionSeconds}s`,

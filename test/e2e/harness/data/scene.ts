@@ -49,6 +49,8 @@ export interface Setup {
 export const DELAY_MS = 10;
 /** A site under Patroni can take a minute to rejoin, and longer on a busy machine. */
 const PATIENCE_MS = 180_000;
+/** Most of a case is the wait for its recovery, and each look asks three witnesses and the databases. */
+const SETTLED_EVERY_MS = 500;
 
 export const other = (site: HostName): HostName => (site === "a" ? "b" : "a");
 
@@ -139,13 +141,14 @@ export class DataScene {
     what: string,
     look: (report: GroupReport) => Promise<T | false> | T | false | null | undefined,
     at: Place = "c",
+    everyMs = 100,
   ): Promise<T> {
     const ask = async (): Promise<T> => {
       const report = (await this.on.status(at)).groups[0] ?? assert.fail("no group");
       const { standing, readiness, data, group } = report;
       return (await look(report)) || assert.fail(JSON.stringify([group.ticket, standing, readiness, data]));
     };
-    return until(what, ask, { everyMs: 100, timeoutMs: PATIENCE_MS });
+    return until(what, ask, { everyMs, timeoutMs: PATIENCE_MS });
   }
 
   report(): Promise<GroupReport> {
@@ -246,22 +249,28 @@ export class DataScene {
     // Until the agents have renewed, "ready" may be from before the fault.
     const fromMs = clockMs() + LEASE_DEFAULTS.wan.renewEveryMs;
     this.writers.run();
-    return this.see("all sites get new rows, and the group is ready", async (report) => {
-      const { ticket, plan } = report.group;
-      if (ticket.status !== "held" || plan?.status === "running") return false;
-      const primary = ticket.site as string as HostName;
-      const standbys = this.sites.filter((site) => site !== primary);
-      for (const site of standbys) await this.consent(report, site);
-      if (report.readiness?.state !== "ready") return false;
-      if (standbys.some((site) => dataAt(report, site)?.unfit !== null)) return false;
-      const row = this.writers.latest("outside", primary, fromMs);
-      if (row === undefined || this.writers.latest(primary, primary, fromMs) === undefined) return false;
-      const views = await Promise.all(PLACES.map((place) => this.on.status(place)));
-      if (views.some(({ groups }) => groups[0]?.readiness?.state !== "ready")) return false;
-      for (const site of standbys)
-        if ((await this.servers[site].isWritable()) || !(await this.servers[site].has(row.id))) return false;
-      return primary;
-    });
+    return this.see(
+      "all sites get new rows, and the group is ready",
+      async (report) => {
+        const { ticket, plan } = report.group;
+        if (ticket.status !== "held" || plan?.status === "running") return false;
+        const primary = ticket.site as string as HostName;
+        const standbys = this.sites.filter((site) => site !== primary);
+        for (const site of standbys) await this.consent(report, site);
+        if (report.readiness?.state !== "ready") return false;
+        if (standbys.some((site) => dataAt(report, site)?.unfit !== null)) return false;
+        const row = this.writers.latest("outside", primary, fromMs);
+        if (row === undefined || this.writers.latest(primary, primary, fromMs) === undefined) return false;
+        const views = await Promise.all(PLACES.map((place) => this.on.status(place)));
+        if (views.some(({ groups }) => groups[0]?.readiness?.state !== "ready")) return false;
+        for (const site of standbys)
+          if ((await this.servers[site].isWritable()) || !(await this.servers[site].has(row.id)))
+            return false;
+        return primary;
+      },
+      "c",
+      SETTLED_EVERY_MS,
+    );
   }
 
   async destroy(): Promise<void> {

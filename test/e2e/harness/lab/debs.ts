@@ -25,6 +25,9 @@ if [ ! -e "$kept" ]; then
 fi
 cat "$kept"`;
 
+const PACK_AND_BUILD =
+  '.ci/release/deb "$0/$(npm pack --ignore-scripts --silent --pack-destination "$0" | tail -n 1)" "$0"';
+
 let deb: Buffer | undefined;
 
 /** The .deb of this build. */
@@ -43,6 +46,9 @@ export function releasedDeb(): Buffer {
 }
 
 function debOfCheckout(): Buffer {
+  // Nobody edits the checkout of a long run, so it need not be packed to see whether it has changed.
+  const commit = process.env["LONG_COMMIT"];
+  if (commit !== undefined) return cached("checkout", commit, ["sh", "-ec", PACK_AND_BUILD]);
   const folder = temporaryDirectory("deb");
   try {
     // npm packs the same files into the same bytes.

@@ -28,7 +28,6 @@ import {
   ZONE,
 } from "./addresses.js";
 import { Customer, linesOf } from "./customer.js";
-import { packagedDeb } from "./debs.js";
 import { Machine, ROUTER } from "./machine.js";
 import type { LoggedMail } from "./mail.js";
 import type { Visit } from "./visitor.js";
@@ -42,7 +41,7 @@ export interface LabOptions {
   readonly ttl?: number;
   /** How often a customer asks. Default 50. */
   readonly everyMs?: number;
-  /** The package that the machines install. Default: that of this build. */
+  /** A release's package, which each machine installs. Default: this build's is in the machines' image. */
   readonly deb?: Buffer;
 }
 
@@ -117,16 +116,19 @@ export class Lab {
     execFileSync("sh", ["-ec", script], { cwd: from.outside("/root"), stdio: "pipe" });
   }
 
-  /** Boots a new machine, installs the package, and brings the DNS key. */
+  /** Boots a new machine with the package, and brings the DNS key. */
   async add(name: MachineName, addresses?: readonly string[]): Promise<Machine> {
     const number = ROUTER + 1 + NAMES.indexOf(name);
     const host = await Host.boot(this.#net, number, join(this.directory, name));
-    const machine = new Machine(name, this.#net, number, host);
+    const machine = new Machine(name, this.#net, number, host, this.#deb === undefined);
     this.machines.set(name, machine);
     await machine.switchOn(addresses);
-    machine.write("/tmp/pointsman.deb", this.#deb ?? packagedDeb());
-    machine.hasRelease = this.#deb !== undefined;
-    await machine.run("dpkg --install /tmp/pointsman.deb; rm /tmp/pointsman.deb; ! command -v node");
+    if (this.#deb !== undefined) {
+      machine.write("/tmp/pointsman.deb", this.#deb);
+      machine.hasRelease = true;
+      await machine.run("dpkg --install /tmp/pointsman.deb; rm /tmp/pointsman.deb");
+    }
+    await machine.run("! command -v node");
     machine.write(KEY_FILE, this.#key, 0o600);
     machine.write(TRUSTED, readFileSync(join(this.directory, "mail-ca.crt")));
     return machine;

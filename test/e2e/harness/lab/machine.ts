@@ -7,13 +7,15 @@ import { until } from "../../../support/until.js";
 import type { Host } from "../tickets/host.js";
 import { PATH, Systemd } from "../tickets/systemd.js";
 import { bridgeOf, MACHINES, type MachineName, NAME_SERVER, routerOf } from "./addresses.js";
+import { installedLayer } from "./image.js";
 import { type Answerer, Terminal } from "./terminal.js";
 
 /** Its number in the `NetLab`. */
 export const ROUTER = 1;
 
-const prepare = (name: string): string => `[ ! -e ../installed ] || exit 0
-rm -rf usr/bin/node usr/sbin/policy-rc.d etc/resolv.conf etc/hostname etc/hosts etc/pointsman var/lib/pointsman*
+const prepare = (name: string, hasPackage: boolean): string => `[ ! -e ../installed ] || exit 0
+rm -rf usr/bin/node usr/sbin/policy-rc.d etc/resolv.conf etc/hostname etc/hosts
+${hasPackage ? "cp lib/systemd/system/pointsman* ../units" : "rm -rf etc/pointsman var/lib/pointsman*"}
 echo 'nameserver ${NAME_SERVER}' > etc/resolv.conf
 echo ${name} > etc/hostname
 printf '127.0.0.1 localhost\\n127.0.1.1 ${name}\\n' > etc/hosts
@@ -32,8 +34,9 @@ export class Machine extends Systemd {
   readonly #number: number;
   readonly #directory: string;
 
-  constructor(name: MachineName, net: NetLab, number: number, host: Host) {
-    super(host, prepare(name));
+  /** `hasPackage`: this build is installed from the first boot. */
+  constructor(name: MachineName, net: NetLab, number: number, host: Host, hasPackage: boolean) {
+    super(host, prepare(name, hasPackage), hasPackage ? [installedLayer()] : []);
     this.name = name;
     this.#net = net;
     this.#number = number;

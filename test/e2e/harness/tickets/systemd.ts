@@ -44,7 +44,7 @@ mount --bind /etc/pointsman etc/pointsman`;
 const BOOT = `set -e
 cd "$HOST/disk"
 mkdir -p upper work root
-mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
+mount -t overlay overlay -o lowerdir="$LOWER",upperdir=upper,workdir=work root
 cd root
 if [ ! -e ../installed ]; then
   rm -rf etc/systemd usr/local/lib/systemd usr/local/bin/node usr/local/bin/pointsman etc/fstab etc/machine-id
@@ -90,12 +90,14 @@ export class Systemd {
   readonly log: string;
   readonly #host: Host;
   readonly #prepare: string;
+  readonly #lower: string;
   readonly #cgroup = `${OWN_CGROUP}/pointsman-test-${randomUUID()}`;
   /** Of process 1, as this process sees it; null while the host is off. */
   #pid: number | null = null;
 
-  /** `prepare` replaces the installation of the checkout. */
-  constructor(host: Host, prepare = WITH_CHECKOUT) {
+  /** `prepare` replaces the installation of the checkout. `layers` lie over the real machine's files. */
+  constructor(host: Host, prepare = WITH_CHECKOUT, layers: readonly string[] = []) {
+    this.#lower = [...layers, "/"].join(":");
     this.#prepare = prepare;
     this.#host = host;
     this.log = join(host.directory, "units.log");
@@ -114,6 +116,7 @@ export class Systemd {
         CHECKOUT: host.root,
         NODE: process.execPath,
         LOG: log,
+        LOWER: this.#lower,
         BOOT,
         PREPARE: this.#prepare,
       },

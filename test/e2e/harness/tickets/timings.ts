@@ -1,6 +1,7 @@
 /**
  * The numbers of the agents' tests: quick enough to be played, calm enough for a machine that runs other tests, too.
  */
+import { CALM_FAST } from "../document.js";
 import type { SceneOptions } from "./scene.js";
 
 /** The longest time that a hook of the agents takes. */
@@ -8,8 +9,7 @@ const HOOK = { exec: ["/bin/sleep", "0.5"], timeout: "5s" };
 
 export const TEST_OPTIONS: SceneOptions = {
   timings: {
-    profile: "fast",
-    heartbeat: "200ms",
+    ...CALM_FAST,
     electionMin: "1s",
     electionMax: "2s",
     viewTimeout: "5s",
