@@ -61,9 +61,10 @@ export const CORE: readonly Line[] = [
   // Acknowledged writes
   ["no acknowledged write is lost, among random faults", "sim/data-1"],
   ["a database is writable only under the lease", on("postgresql"), "sync/agent-frozen"],
-  ["the same, where Patroni promotes", on("patroni"), "async/site-cut-off-with-clients"],
+  ["the same, for Patroni", on("patroni"), "async/site-cut-off-with-clients"],
+  ["the same, for MySQL", on("mysql"), "async/agent-dead"],
   ["only a fit standby takes over", on("postgresql"), "sync/standby-then-primary-die"],
-  ["with `loss: none`, no acknowledged write is lost", on("mysql"), "sync/site-cut-off-with-clients"],
+  ["with `loss: none`, no acknowledged write is lost", on("postgresql"), "sync/site-cut-off-with-clients"],
   ["with `strict`, each write is at two sites", on("postgresql"), "strict/standby-then-primary-lost"],
   ["a planned move loses no write, even without synchronous commits", on("redis"), "async/switchover"],
   ["a database that has gone back in time stays read-only", on("mariadb"), "restore/directory-standby-well"],
