@@ -33,7 +33,6 @@ import {
   methodFor,
 } from "../protocol/admin/methods.js";
 import type { WatchQuery } from "../protocol/admin/requests.js";
-import { ADDED, VOCABULARY_KEY } from "../protocol/admin/vocabulary.js";
 import type { BackupChunk, WatchMessage } from "../protocol/admin/wire.js";
 import { type ConfigProposal, configProposal } from "../protocol/admin/wire-config.js";
 import type { Codec, WireObject } from "../protocol/protobuf/codec.js";
@@ -146,7 +145,8 @@ export async function connectAdmin(
   const trust = login === undefined || address.startsWith("unix:") ? null : login.trust;
   const credentials = new WitnessCredentials(trust);
   const metadata = new Metadata();
-  metadata.set(VOCABULARY_KEY, String(ADDED.length));
+  // Without this, a witness of 0.5.0 reports the mode `observe` as `hold`. Later ones ignore it.
+  metadata.set("pointsman-vocabulary", "all");
   if (trust !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
   const closed = new AbortController();
   const { target, options } = abortableTarget(address, closed.signal);

@@ -59,10 +59,9 @@ test("an unknown readiness is not shown as ready", () => {
   ]);
 });
 
-test("an unknown event gets a line, and is not sent to older clients", () => {
+test("an unknown event gets a line", () => {
   // An empty message in field 99.
   const event = watchMessage.decode(adminMethod("Watch").responseDeserialize(Buffer.of(0x9a, 0x06, 0)));
-  assert.equal(watchMessage.isReadable(event, undefined), false);
   assert.match(
     renderWatchMessage(event, { details: false, paint: PLAIN, nowWallMs: 0 }) ?? "",
     /unrecognized/,

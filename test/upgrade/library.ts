@@ -89,12 +89,11 @@ export async function libraryCalls(root: string, cluster: Cluster): Promise<Answ
   return answers;
 }
 
-/** Since 0.3.0, a hold's times are absent until the leader has started its clock, a moment after the hold. */
+/** A hold's times are absent until the leader has started its clock, a moment after the hold. */
 function explainHeld(client: library.AdminClient): Promise<library.Explanation> {
-  const hasTimes = "holdFor" in client;
   return until("the hold's clock has started", async () => {
     const explanation = await client.explain({ group: GROUP });
-    return !hasTimes || explanation.report.group.hold !== undefined ? explanation : null;
+    return explanation.report.group.hold === undefined ? null : explanation;
   });
 }
 

@@ -38,7 +38,7 @@ async function useClients(
   return new Map([...verbs, ...calls]);
 }
 
-/** Declares the test of one release, which must not be the first. */
+/** Declares the test of one release. */
 export function testOldClients(release: Released): void {
   test(`a cluster of ${release.version} with agents and TLS is upgraded, and its old clients go on working`, {
     skip: skipWithoutHistory(release) || skipTickets(),

@@ -10,7 +10,6 @@ import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { witnessId } from "../../core/base/ids.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { RefusalCode } from "../../core/model/code.js";
-import type { Reader } from "../protobuf/codec.js";
 import { openRefusalCode } from "./open-sets.js";
 
 /** gRPC status of each refusal. */
@@ -71,9 +70,9 @@ export interface GrpcStatus {
   readonly metadata: Metadata;
 }
 
-/** The status that carries a refusal, with the nearest code that the reader knows. */
-export function toGrpcStatus(refusal: Refusal, reader: Reader | undefined): GrpcStatus {
-  const code = openRefusalCode.encode(refusal.code, reader);
+/** The status that carries a refusal. */
+export function toGrpcStatus(refusal: Refusal): GrpcStatus {
+  const { code } = refusal;
   const metadata = new Metadata();
   metadata.set(CODE_KEY, code);
   if (refusal.leader !== null) metadata.set(LEADER_KEY, refusal.leader);

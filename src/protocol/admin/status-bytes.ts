@@ -5,26 +5,26 @@
 import type { MessageTypeDefinition } from "@grpc/proto-loader";
 import { mapEach, type Work } from "../../core/base/work.js";
 import type { StatusReport } from "../../core/model/admin.js";
-import type { Reader, WireObject } from "../protobuf/codec.js";
+import type { WireObject } from "../protobuf/codec.js";
 import { adminPackage } from "./proto.js";
 import { groupReport, recordedObservation, statusReport, witnessRecord } from "./wire.js";
 
 /** The key of `StatusReport.witnesses`: field 8, with a length. */
 const WITNESSES_KEY = (8 << 3) | 2;
 
-export function* statusBytes({ witnesses, groups, ...rest }: StatusReport, reader?: Reader): Work<Buffer> {
-  const head = bytesOf("StatusReport", statusReport.encode({ ...rest, witnesses: [], groups: [] }, reader));
+export function* statusBytes({ witnesses, groups, ...rest }: StatusReport): Work<Buffer> {
+  const head = bytesOf("StatusReport", statusReport.encode({ ...rest, witnesses: [], groups: [] }));
   const records: Buffer[] = [];
   for (const record of witnesses) {
-    const own = bytesOf("WitnessRecord", witnessRecord.encode({ ...record, observations: {} }, reader));
+    const own = bytesOf("WitnessRecord", witnessRecord.encode({ ...record, observations: {} }));
     const observations = yield* mapEach(Object.entries(record.observations), ([target, seen]) =>
-      bytesOf("WitnessRecord", { observations: [{ target, ...recordedObservation.encode(seen, reader) }] }),
+      bytesOf("WitnessRecord", { observations: [{ target, ...recordedObservation.encode(seen) }] }),
     );
     const body = Buffer.concat([own, ...observations]);
     records.push(Buffer.from([WITNESSES_KEY, ...varint(body.length)]), body);
   }
   const reports = yield* mapEach(groups, (one) =>
-    bytesOf("StatusReport", { groups: [groupReport.encode(one, reader)] }),
+    bytesOf("StatusReport", { groups: [groupReport.encode(one)] }),
   );
   return Buffer.concat([head, ...records, ...reports]);
 }

@@ -1,12 +1,11 @@
 /** Tokens, revocations and TLS status, as messages in proto/pointsman/v1/admin.proto. */
 
-import {
-  type AccessReport,
-  type CertificateReport,
-  type Expiry,
-  type Revocation,
-  type TlsReport,
-  TOKEN_ROLES,
+import type {
+  AccessReport,
+  CertificateReport,
+  Expiry,
+  Revocation,
+  TlsReport,
 } from "../../core/model/access.js";
 import {
   flag,
@@ -25,7 +24,7 @@ export const accessReport: MessageCodec<AccessReport> = message<AccessReport>({
   tokens: list(
     message<AccessReport["tokens"][number]>({
       name: string,
-      role: openText(TOKEN_ROLES, "TOKEN_ROLE"),
+      role: openText(),
       expiresWallMs: millis,
       acceptedAfterExpiry: optional(flag),
     }),

@@ -29,7 +29,7 @@ const receivers = list(
 
 /** A list of ReceiverReport; an empty one is absent. */
 export const receiverReports: Codec<readonly ReceiverReport[] | undefined> = {
-  encode: (value, reader) => receivers.encode(value ?? [], reader),
+  encode: (value) => receivers.encode(value ?? []),
   decode: (wire) => {
     const reports = receivers.decode(wire);
     return reports.length === 0 ? undefined : reports;

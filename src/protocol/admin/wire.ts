@@ -60,7 +60,7 @@ import {
   string,
   termCount,
 } from "../protobuf/codec.js";
-import { openEnum, openUnion, type StreamCodec } from "./open-sets.js";
+import { openEnum, openUnion } from "./open-sets.js";
 import { accessReport, tlsReport } from "./wire-access.js";
 import { dataLoss, dataReport } from "./wire-data.js";
 import { leave } from "./wire-leave.js";
@@ -190,7 +190,7 @@ const move = message<Move>({
   to: site,
   by: string,
   reason: string,
-  status: openEnum(["done", "failed", "rolled_back"], "MOVE_STATUS", "PLAN_STATUS"),
+  status: openEnum(["done", "failed", "rolled_back"], "PLAN_STATUS"),
   endReason: nullable(string),
   startedAtMs: millis,
   endedAtMs: millis,
@@ -520,7 +520,7 @@ const warning = message<Omit<Extract<PublishedEvent, { kind: "warning" }>, "kind
 });
 
 /** WatchEvent. */
-export const watchMessage: StreamCodec<WatchMessage> = openUnion<WatchMessage>("event", "WATCH_EVENT", {
+export const watchMessage: MessageCodec<WatchMessage> = openUnion<WatchMessage>("event", {
   started: watchStarted,
   audit: only("record", auditRecord),
   role: roleChanged,
@@ -566,7 +566,7 @@ const backupPart = message<Omit<BackupPart, "kind">>({ data: bytes(), crc: count
 const backupEnd = message<Omit<BackupEnd, "kind">>({ parts: count, sha256: bytes() });
 
 /** BackupChunk. */
-export const backupChunk: StreamCodec<BackupChunk> = openUnion<BackupChunk>("chunk", "BACKUP_CHUNK", {
+export const backupChunk: MessageCodec<BackupChunk> = openUnion<BackupChunk>("chunk", {
   start: backupStart,
   part: backupPart,
   end: backupEnd,

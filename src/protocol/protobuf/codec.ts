@@ -13,15 +13,9 @@
 import { assert } from "../../core/base/assert.js";
 import { epoch, isCount, logIndex, term } from "../../core/base/ids.js";
 
-/** The client that a response is encoded for; see protocol/admin/vocabulary.ts. */
-export interface Reader {
-  readonly vocabulary: number;
-}
-
 /** Encodes and decodes a T as a field. */
 export interface Codec<T> {
-  /** Passes `reader` on to inner codecs. Without one, a response is encoded for the oldest clients. */
-  readonly encode: (value: T, reader?: Reader) => unknown;
+  readonly encode: (value: T) => unknown;
   /** Accepts any input. A field that was not sent is undefined or null. */
   readonly decode: (wire: unknown) => T;
   /** The name in the proto file, if it differs from the property's. Proto names never change. */
@@ -32,7 +26,7 @@ export interface Codec<T> {
 
 /** A `Codec` for a message rather than a scalar. */
 export interface MessageCodec<T> extends Codec<T> {
-  readonly encode: (value: T, reader?: Reader) => WireObject;
+  readonly encode: (value: T) => WireObject;
 }
 
 /** A message as returned by proto-loader, not yet validated. */
@@ -189,7 +183,7 @@ export function oneOf<const T extends string>(words: readonly T[], prefix?: stri
 /** Encodes null by omitting the field. */
 export function nullable<T>(codec: Codec<T>): Codec<T | null> {
   return {
-    encode: (value, reader) => (value === null ? undefined : codec.encode(value, reader)),
+    encode: (value) => (value === null ? undefined : codec.encode(value)),
     decode: (wire) => (wire === undefined || wire === null ? null : codec.decode(wire)),
   };
 }
@@ -197,7 +191,7 @@ export function nullable<T>(codec: Codec<T>): Codec<T | null> {
 /** Encodes a missing property by omitting the field. */
 export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   return {
-    encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
+    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
     decode: (wire) => (wire === undefined || wire === null ? undefined : codec.decode(wire)),
   };
 }
@@ -205,7 +199,7 @@ export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
 /** Encodes a missing property as `zero`. */
 export function zeroIfMissing<T>(zero: T, codec: Codec<T>): Codec<T | undefined> {
   return {
-    encode: (value, reader) => codec.encode(value ?? zero, reader),
+    encode: (value) => codec.encode(value ?? zero),
     decode: (wire) => {
       const value = codec.decode(wire);
       return value === zero ? undefined : value;
@@ -216,7 +210,7 @@ export function zeroIfMissing<T>(zero: T, codec: Codec<T>): Codec<T | undefined>
 /** A list of at most `max` items. */
 export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER): Codec<readonly T[]> {
   return {
-    encode: (value, reader) => value.map((item) => codec.encode(item, reader)),
+    encode: (value) => value.map((item) => codec.encode(item)),
     decode: (wire) => {
       const items = wire ?? [];
       if (!Array.isArray(items)) throw new FieldError(`is ${show(wire)}, not a list`);
@@ -229,7 +223,7 @@ export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER):
 /** A list that decodes to undefined when empty. */
 export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[] | undefined> {
   return {
-    encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
+    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
     decode: (wire) => {
       const value = wire === undefined ? undefined : codec.decode(wire);
       return value?.length === 0 ? undefined : value;
@@ -240,11 +234,11 @@ export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[
 /** A record as a list of messages that carry their key in the field `key`; the order is kept. */
 export function keyed<T>(key: string, codec: MessageCodec<T>): Codec<Readonly<Record<string, T>>> {
   const entries = list<readonly [string, T]>({
-    encode: ([name, value], reader) => ({ [key]: name, ...codec.encode(value, reader) }),
+    encode: ([name, value]) => ({ [key]: name, ...codec.encode(value) }),
     decode: (wire) => [decodeAt(key, string, wireObject(wire)[key]), codec.decode(wire)],
   });
   return {
-    encode: (value, reader) => entries.encode(Object.entries(value), reader),
+    encode: (value) => entries.encode(Object.entries(value)),
     // Makes a name such as "__proto__" a property, not a prototype.
     decode: (wire) => Object.fromEntries(entries.decode(wire)),
   };
@@ -286,14 +280,14 @@ export function message<T extends object>(table: Table<T>): MessageCodec<T> {
   );
   const inlined = rows.flatMap(([name, row]) => ("inline" in row ? [{ name, codec: row.inline }] : []));
   return {
-    encode: (value, reader) => {
+    encode: (value) => {
       const from = value as WireObject;
       const wire: Record<string, unknown> = {};
       for (const { name, field, codec } of fields) {
         const property = from[name];
-        if (property !== codec.zero) wire[field] = codec.encode(property, reader);
+        if (property !== codec.zero) wire[field] = codec.encode(property);
       }
-      for (const { name, codec } of inlined) Object.assign(wire, codec.encode(from[name], reader));
+      for (const { name, codec } of inlined) Object.assign(wire, codec.encode(from[name]));
       return wire;
     },
     decode: (wire) => {
@@ -316,7 +310,7 @@ export function only<Name extends string, T>(
   codec: MessageCodec<T>,
 ): MessageCodec<{ readonly [Key in Name]: T }> {
   return {
-    encode: (value, reader) => codec.encode(value[name], reader),
+    encode: (value) => codec.encode(value[name]),
     decode: (wire) => ({ [name]: codec.decode(wire) }) as { readonly [Key in Name]: T },
   };
 }
@@ -343,10 +337,10 @@ export function union<T extends { readonly kind: string }>(
   }
   const byField = new Map([...byKind.values()].map((one) => [one.field, one]));
   return {
-    encode: (value, reader) => {
+    encode: (value) => {
       const found = byKind.get(value.kind);
       assert(found !== undefined, () => `a ${oneof} is never ${value.kind}`);
-      return { [found.field]: found.codec.encode(value, reader) };
+      return { [found.field]: found.codec.encode(value) };
     },
     decode: (wire) => {
       const from = wireObject(wire);

@@ -7,8 +7,6 @@ import type { CallerRole } from "../../core/model/access.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { Caller } from "../../io/tls/logins.js";
 import { toGrpcStatus } from "../../protocol/admin/grpc-status.js";
-import { readerOf } from "../../protocol/admin/vocabulary.js";
-import type { Reader } from "../../protocol/protobuf/codec.js";
 import { roleFor } from "./roles.js";
 
 /** `remote`: `address:port`, or "unknown". `authorization`: that header, or empty. */
@@ -31,7 +29,6 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
     if (needed === null) return new ServerInterceptingCall(call);
     const remote = call.getPeer();
     let authorization = "";
-    let reader: Reader | undefined;
     let isOver = false;
     let timer: NodeJS.Timeout | undefined;
     /** Null: the call has been ended. */
@@ -40,7 +37,7 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
       const found = check(remote, authorization, needed);
       if (found.kind === "caller") return found;
       isOver = true;
-      call.sendStatus(toGrpcStatus(found, reader));
+      call.sendStatus(toGrpcStatus(found));
       return null;
     };
     return new ServerInterceptingCall(call, {
@@ -48,7 +45,6 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
         begin({
           onReceiveMetadata: (metadata, next) => {
             authorization = String(metadata.get("authorization")[0] ?? "");
-            reader = readerOf(metadata);
             const caller = admit();
             if (caller === null) return;
             callers.set(metadata, caller);

@@ -15,7 +15,6 @@ import { encodeState } from "../../core/model/log/snapshot.js";
 import type { State } from "../../core/model/state.js";
 import { reads } from "../../io/slices.js";
 import { toGrpcStatus } from "../../protocol/admin/grpc-status.js";
-import { readerOf } from "../../protocol/admin/vocabulary.js";
 import { type BackupChunk, backupChunk } from "../../protocol/admin/wire.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
 
@@ -40,7 +39,6 @@ export async function serveBackup(
   source: { state(): State },
   gone: AbortSignal,
 ): Promise<void> {
-  const reader = readerOf(call.metadata);
   const confirmed = await confirm();
   const state = source.state();
   if (confirmed.kind !== "status" || state.config === null) {
@@ -48,12 +46,12 @@ export async function serveBackup(
       confirmed.kind === "refused"
         ? confirmed
         : refuse("not_ready", "no configuration is replicated yet: there is nothing to back up");
-    call.emit("error", toGrpcStatus(refusal, reader));
+    call.emit("error", toGrpcStatus(refusal));
     return;
   }
   async function write(chunk: BackupChunk): Promise<void> {
-    if (gone.aborted || !backupChunk.isReadable(chunk, reader)) return;
-    if (call.write(backupChunk.encode(chunk, reader))) return;
+    if (gone.aborted) return;
+    if (call.write(backupChunk.encode(chunk))) return;
     await new Promise<void>((resolve) => {
       call.once("drain", resolve);
       gone.addEventListener("abort", () => resolve(), { once: true });

@@ -194,7 +194,6 @@ class GuardedCall extends ServerInterceptingCall {
           "busy",
           "this witness has too many open calls, most of them from this client; end some and try again",
         ),
-        undefined,
       ),
     );
   }

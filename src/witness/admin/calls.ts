@@ -53,9 +53,8 @@ import {
 } from "../../protocol/admin/methods.js";
 import { isRefusal, type NotifyTestQuery, readQuery, watchQuery } from "../../protocol/admin/requests.js";
 import { statusBytes } from "../../protocol/admin/status-bytes.js";
-import { readerOf } from "../../protocol/admin/vocabulary.js";
 import type { ConfigBackend } from "../../protocol/admin/wire-config.js";
-import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
+import type { WireObject } from "../../protocol/protobuf/codec.js";
 import type { AskToLeave } from "../../protocol/transport/agent-inbound.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
@@ -197,9 +196,8 @@ export class AdminCalls {
     respond: Respond<Call, Name>,
   ): UnaryHandler<Call> {
     return (call, callback) => {
-      const reader = readerOf(call.metadata);
       const refusal = this.#refusal(this.#active >= UNARY_CALLS_MAX);
-      if (refusal !== null) return callback(toGrpcStatus(refusal, reader));
+      if (refusal !== null) return callback(toGrpcStatus(refusal));
       this.#active += 1;
       const gone = new AbortController();
       const timer = setTimeout(() => gone.abort(), CALL_TIMEOUT_MS);
@@ -212,12 +210,10 @@ export class AdminCalls {
         answer();
       };
       respond(call, gone.signal, callerOf(call.metadata))
-        .then((response) => encodeResponse(method, response, reader))
+        .then((response) => encodeResponse(method, response))
         .then(
           (answer) =>
-            finish(() =>
-              isRefusal(answer) ? callback(toGrpcStatus(answer, reader)) : callback(null, answer),
-            ),
+            finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer)) : callback(null, answer))),
           (error: unknown) => finish(() => callback(this.#fault(error, method))),
         );
     };
@@ -289,8 +285,8 @@ export class AdminCalls {
   }
 }
 
-function refuseStream(call: EventEmitter & { readonly metadata: Metadata }, refusal: Refusal): void {
-  call.emit("error", toGrpcStatus(refusal, readerOf(call.metadata)));
+function refuseStream(call: EventEmitter, refusal: Refusal): void {
+  call.emit("error", toGrpcStatus(refusal));
 }
 
 /** How far the caller's clock may be ahead. Unit: ms. */
@@ -363,11 +359,10 @@ function unanswered(request: AdminRequest): Refusal {
 async function encodeResponse<Name extends CodecMethodName>(
   method: Name,
   response: MethodResponse<Name> | Refusal,
-  reader: Reader | undefined,
 ): Promise<WireObject | Buffer | Refusal> {
   if (isRefusal(response)) return response;
-  if (isStatus(response)) return reads.run(statusBytes(response.status, reader));
-  return METHODS[method].response.encode(response, reader);
+  if (isStatus(response)) return reads.run(statusBytes(response.status));
+  return METHODS[method].response.encode(response);
 }
 
 function isStatus(response: object): response is Extract<AdminResponse, { kind: "status" }> {

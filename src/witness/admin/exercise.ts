@@ -11,9 +11,7 @@ import { setMaxListeners } from "node:events";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { type AdminResponse, type ExerciseRequest, type Refusal, refuse } from "../../core/model/admin.js";
 import { type GrpcStatus, internalStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
-import { openRefusalCode } from "../../protocol/admin/open-sets.js";
-import { readerOf } from "../../protocol/admin/vocabulary.js";
-import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
+import type { WireObject } from "../../protocol/protobuf/codec.js";
 import type { StreamHooks } from "./watch.js";
 
 /** Maximum number of pending requests per stream. */
@@ -38,7 +36,6 @@ export function serveExercise(
   backend: ExerciseBackend,
   hooks: StreamHooks,
 ): Exercise {
-  const reader = readerOf(call.metadata);
   const gone = new AbortController();
   // Each request listens until it is answered.
   setMaxListeners(OUTSTANDING_MAX + 1, gone.signal);
@@ -68,7 +65,7 @@ export function serveExercise(
     if (ended) return;
     // A microtask queued now runs after the other responses of this turn have been added.
     if (answers.length === 0) queueMicrotask(flush);
-    answers.push({ tag, ...outcomeOf(response, reader) });
+    answers.push({ tag, ...outcomeOf(response) });
   }
 
   function flush(): void {
@@ -126,16 +123,15 @@ export function serveExercise(
   call.once("cancelled", stop);
   call.once("close", stop);
   call.once("error", stop);
-  return { end: (refusal) => fail(toGrpcStatus(refusal, reader)) };
+  return { end: (refusal) => fail(toGrpcStatus(refusal)) };
 }
 
-function outcomeOf(response: AdminResponse, reader: Reader | undefined): WireObject {
+function outcomeOf(response: AdminResponse): WireObject {
   switch (response.kind) {
     case "accepted":
       return { index: response.index };
     case "refused": {
-      const { message, leader } = response;
-      const code = openRefusalCode.encode(response.code, reader);
+      const { code, message, leader } = response;
       return { refused: leader === null ? { code, message } : { code, message, leader } };
     }
     default:

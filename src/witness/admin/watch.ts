@@ -20,7 +20,6 @@ import {
 } from "../../protocol/admin/grpc-status.js";
 import { isAfter, placeOf, truncatedBefore } from "../../protocol/admin/history.js";
 import type { Place, WatchQuery } from "../../protocol/admin/requests.js";
-import { readerOf } from "../../protocol/admin/vocabulary.js";
 import { type WatchMessage, watchMessage } from "../../protocol/admin/wire.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
 
@@ -54,7 +53,6 @@ export function serveWatch(
   source: WatchSource,
   hooks: StreamHooks,
 ): Watch {
-  const reader = readerOf(call.metadata);
   const history = source.history();
   const last = history.at(-1);
   const start: Place = query.since ?? (last === undefined ? { index: 0, seq: null } : placeOf(last));
@@ -93,7 +91,7 @@ export function serveWatch(
   }
 
   function end(refusal: Refusal): void {
-    const answer = toGrpcStatus(refusal, reader);
+    const answer = toGrpcStatus(refusal);
     answer.metadata.set(RESUME_INDEX_KEY, String(written.index));
     if (written.seq !== null) answer.metadata.set(RESUME_SEQ_KEY, String(written.seq));
     fail(answer);
@@ -103,8 +101,7 @@ export function serveWatch(
     while (!ended && !blocked) {
       const next = queue.shift();
       if (next === undefined) return;
-      if (!watchMessage.isReadable(next, reader)) continue;
-      blocked = !call.write(watchMessage.encode(next, reader));
+      blocked = !call.write(watchMessage.encode(next));
       if (next.kind === "audit") written = placeOf(next.record);
     }
   }
