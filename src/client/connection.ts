@@ -66,11 +66,6 @@ export class AdminClientError extends Error {
     this.retriable = code !== "admin_failed";
     this.isUnanswered = isUnanswered;
   }
-
-  /** The witness runs a release that lacks this method. */
-  get isUnsupported(): boolean {
-    return (this.cause as Partial<ServiceError> | null)?.code === status.UNIMPLEMENTED;
-  }
 }
 
 /** The result of one exercise entry: applied at log `index`, or refused. */

@@ -1,8 +1,8 @@
 /**
  * What each group gives up while a site is switched off, or once a witness is removed. Pure.
  *
- * It needs only the status, so it works with witnesses of older releases. Unlike readiness, it describes the layout
- * that remains: a standby counts unless it is down or under maintenance.
+ * It needs only the status. Unlike readiness, it describes the layout that remains: a standby counts unless it is down
+ * or under maintenance.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";

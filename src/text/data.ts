@@ -33,8 +33,7 @@ export interface DataPoint {
 export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[] {
   const { data } = report;
   if (data === undefined) return [];
-  // A witness of an older release sends no `lastSwitch`.
-  const { lastLoss, lastSwitch: last = lastLoss, source } = data;
+  const { lastSwitch: last, source } = data;
   const isNews = last !== undefined && last.epoch !== shownEpoch && briefLoss(last) !== null;
   const losses = isNews ? [`after the last switch, ${describeLoss(last)}`] : [];
   const sites = data.sites.toSorted((a, b) => Number(b.site === source) - Number(a.site === source));
@@ -107,13 +106,11 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
     ...report,
     standing: brief(standing),
     sites: report.sites.map((site) => ({ ...site, targets: site.targets.filter((one) => !isRepeat(one)) })),
-    ...(readiness && {
-      readiness: {
-        ...readiness,
-        obstacles: readiness.obstacles.map(brief),
-        warnings: readiness.warnings.filter((one) => !isShown(one)),
-      },
-    }),
+    readiness: {
+      ...readiness,
+      obstacles: readiness.obstacles.map(brief),
+      warnings: readiness.warnings.filter((one) => !isShown(one)),
+    },
   };
 }
 

@@ -118,7 +118,7 @@ function describe({ code, facts }: Condition<AlarmCode>, report: GroupReport, no
   }
 }
 
-export function describePassed({ site, why }: PassedSite): string {
+function describePassed({ site, why }: PassedSite): string {
   if (why === "failed") return `${site} failed to take over`;
   if (why === "data_unfit") return `the database at ${site} is not fit`;
   if (why === "promotion_checks") return `${site} fails its checks for promotion`;

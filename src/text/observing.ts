@@ -4,7 +4,6 @@ import { agentTarget } from "../core/model/agents/lease.js";
 import { isAwaitedCopy, isUnbuilt } from "../core/model/database/unbuilt-standby.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import { observedSite } from "../core/model/status/diagnose.js";
-import { withheldMove } from "../core/model/status/legacy-text.js";
 import { formatExpected } from "./readiness.js";
 import { isWithoutService } from "./service.js";
 
@@ -36,10 +35,10 @@ export function describeObserved(report: GroupReport, site: string): Observed {
     : isWithoutService(report)
       ? `stopped at ${site}`
       : `${known === null || clients?.state === "unknown" ? "presumably " : ""}served by ${site}`;
-  const { to = null, outage = null } = readiness ?? {};
-  const withheld = withheldMove(standing);
-  const missing = readiness?.obstacles.find(({ code }) => code === "agents_missing");
-  const empty = readiness?.obstacles.find(isAwaitedCopy)?.site;
+  const { to, outage } = readiness;
+  const { withheld } = standing;
+  const missing = readiness.obstacles.find(({ code }) => code === "agents_missing");
+  const empty = readiness.obstacles.find(isAwaitedCopy)?.site;
   const unable =
     empty === undefined
       ? "could not fail over now"

@@ -65,8 +65,8 @@ function stateKey(report: GroupReport): string {
     standing.code,
     report.clients?.state,
     report.ownProbes?.map(({ opinion }) => opinion),
-    report.readiness?.obstacles[0]?.code,
-    report.readiness?.warnings[0]?.code,
+    report.readiness.obstacles[0]?.code,
+    report.readiness.warnings[0]?.code,
     plan === null || plan.status === "done" ? null : [plan.status, plan.kind, plan.to],
     sites.map(({ site, verdict, targets }) => [site, verdict, targets.some(isNotUp)]),
   ]);

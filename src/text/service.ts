@@ -76,7 +76,7 @@ export function isWithoutService({ clients }: GroupReport): boolean {
   return clients?.state === "not_served" || clients?.isInterrupted === true;
 }
 
-/** Such as "served (http https://www.example.com/)"; null if an older witness does not say. */
+/** Such as "served (http https://www.example.com/)"; null if the report says nothing about clients. */
 export function formatClients({ clients }: GroupReport): string | null {
   if (clients === undefined) return null;
   const { state, forMs, check, message, isInterrupted, expected } = clients;

@@ -9,7 +9,6 @@ import type { SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import { primaryOf } from "../core/model/status/diagnose.js";
 import {
   breakdownIn,
-  planWaits,
   reworded,
   withoutEpochs,
   withoutEvidence,
@@ -37,7 +36,7 @@ import { renderPlan, stepTrouble } from "./plan.js";
 import { formatExpected, formatObstacle, renderReadiness } from "./readiness.js";
 import { isLed, isServed } from "./service.js";
 import { clientLines, formatPrimary, groupFields, noGroupLines, overviewLines, pastLines } from "./status.js";
-import { countLines, formatFailover, headlineOutcomes, headlines, primaryLines } from "./summary.js";
+import { countLines, headlineOutcomes, headlines, primaryLines } from "./summary.js";
 import { indent } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
@@ -138,7 +137,7 @@ function groupLines(
     ];
   const isFailsafeShown = hasLeader
     ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
-      readiness?.warnings.some(({ code }) => code === "failsafe_unavailable")
+      readiness.warnings.some(({ code }) => code === "failsafe_unavailable")
     : failsafe?.state === "in_use";
   const lines = [
     ...clients,
@@ -206,7 +205,7 @@ function observedLines(
   const { members, clusterTimeMs } = status;
   // `nextSetupStep` asks for the missing witnesses and agents.
   const shown = ["observing", "agents_missing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
-  const obstacles = readiness?.obstacles.filter(({ code }) => !shown.includes(code)) ?? [];
+  const obstacles = readiness.obstacles.filter(({ code }) => !shown.includes(code));
   const isShown =
     standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
   const problems = [
@@ -238,7 +237,7 @@ function withShortReasons(report: GroupReport): GroupReport {
     ...report,
     group: { ...group, plan: group.plan && { ...group.plan, reason: withoutEvidence(group.plan.reason) } },
     standing: short(standing),
-    ...(readiness && { readiness: { ...readiness, obstacles: readiness.obstacles.map(short) } }),
+    readiness: { ...readiness, obstacles: readiness.obstacles.map(short) },
   };
 }
 
@@ -249,7 +248,7 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
   const warnings = groupWarnings(report, nowMs, true);
   if (standing.code === "rejected") warnings.push(`to switch after all: pointsman approve ${group.id}`);
   const isAtRest = primaryOf(report) !== null && ["primary_up", "hold"].includes(standing.code);
-  const { awaited, blockedBy } = planWaits(standing);
+  const { awaited, blockedBy } = standing;
   const why =
     standing.action === "plan"
       ? [awaited && `it goes on when ${awaited}`, blockedBy].filter((text) => text !== undefined)
@@ -263,7 +262,7 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
     return [...lines, first, ...indent(rest, 2)];
   }
   const mayReturn =
-    plan.kind === "failover" && isAtRest && plan.from !== null && report.readiness?.to === plan.from;
+    plan.kind === "failover" && isAtRest && plan.from !== null && report.readiness.to === plan.from;
   // The fence has ended that server, so nothing else here shows what was wrong.
   const breakdown = plan.kind === "failover" ? breakdownIn(plan.reason) : undefined;
   return [
@@ -283,7 +282,6 @@ function readinessLines(
   said: Said,
 ): string[] {
   const { readiness, standing } = report;
-  if (readiness === undefined) return [`failover: ${formatFailover(report, status.clusterTimeMs, false)}`];
   const { state, to, outage, needsApproval, cautions: [caution, ...more] = [] } = readiness;
   const lacksStandby = isStandbyShown && outcomeOf(report, status.clusterTimeMs) !== null;
   const isShown = ({ code, message }: Obstacle): boolean =>

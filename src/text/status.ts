@@ -139,7 +139,7 @@ function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): st
   const { standing, readiness } = report;
   const why = `${standing.noteworthy ? "! " : ""}${standing.action}: ${formatPolicyStatus(report)}`;
   lines.push(`  why   ${standing.noteworthy ? paint.yellow(why) : why} ${paint.dim(`[${standing.code}]`)}`);
-  if (readiness !== undefined) lines.push(...indent(renderReadiness(readiness, paint, standing.message), 2));
+  lines.push(...indent(renderReadiness(readiness, paint, standing.message), 2));
   lines.push(...indent(failsafeLines(report, status, paint), 2));
   lines.push(...indent(dataLines(whole, paint, group.plan?.epoch), 2));
   if (group.plan !== null) {

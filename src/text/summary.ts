@@ -4,11 +4,10 @@
  */
 import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { primaryOf, successorOf } from "../core/model/status/diagnose.js";
+import { primaryOf } from "../core/model/status/diagnose.js";
 import { reworded } from "../core/model/status/legacy-text.js";
-import { PROFILES } from "../schema/defaults.js";
 import { alarmLines } from "./failsafe.js";
-import { describePassed, findingsOf, isTroubled } from "./findings.js";
+import { findingsOf, isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps } from "./leaderless.js";
 import { observedOf } from "./observing.js";
 import { formatOutcomes, type Outcome, outcomeOf } from "./outcome.js";
@@ -16,10 +15,8 @@ import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
 import { isLed, unservedLines } from "./service.js";
 import { type Paint, printable } from "./terminal.js";
-import { plural, span } from "./words.js";
+import { plural } from "./words.js";
 
-/** Typical values, for a witness of an older release, which reports neither readiness nor its timings. */
-const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
 /** Above this number, groups are counted instead of named. */
 const NAMED_MAX = 5;
 /** With many groups, the maximum number of distinct statements in one line. */
@@ -61,14 +58,11 @@ export function countLines(status: StatusReport): string[] {
 }
 
 export function primaryLines(status: StatusReport): string[] {
-  const { groups, clusterTimeMs } = status;
+  const { groups } = status;
   if (groups.length === 0) return [];
   const primary = groupByText(groups, formatSite);
   if (!isLed(status)) return [`primary   last known, ${lastLed(status)}: ${primary}`];
-  const failover = groupByText(groups, (one) =>
-    formatFailover(one, clusterTimeMs, groups.length > FEW_GROUPS),
-  );
-  return [`primary   ${primary}`, `failover  ${failover}`];
+  return [`primary   ${primary}`, `failover  ${groupByText(groups, formatFailover)}`];
 }
 
 /** What a monitoring plugin prints and how it exits. */
@@ -112,30 +106,13 @@ function more(count: number): string {
   return count === 0 ? "" : ` (and ${count} more)`;
 }
 
-/** Whether the group would move automatically if its primary failed now. `isMany` omits the times, which all differ. */
-export function formatFailover(report: GroupReport, nowMs: number, isMany: boolean): string {
-  const { group, fence } = report;
+/** Whether the group would move automatically if its primary failed now. */
+function formatFailover(report: GroupReport): string {
+  const { group, readiness } = report;
   const observed = observedOf(report);
   if (observed !== null) return `off, ${observed.outlook}`;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
-  if (report.readiness !== undefined) return readinessInBrief(report.readiness);
-  if (group.ticket.site === null) return "impossible, there is no primary yet";
-  const { site, passed } = successorOf(report);
-  if (site === null)
-    return `impossible, ${passed.map(describePassed).join(", ") || "there is no other site"}`;
-  if (group.mode === "hold") return "impossible, on hold";
-  if (fence === "agent" && group.ticket.ungated !== undefined)
-    return `impossible before all agents at ${group.ticket.site} have run`;
-  const approval = group.mode === "approve" ? ", after your approval" : "";
-  const upMs = nowMs - (site.sinceMs ?? nowMs);
-  const switchMs = group.lastSwitchAtMs === null ? HOLD_DOWN_MS : nowMs - group.lastSwitchAtMs;
-  const recent =
-    switchMs < HOLD_DOWN_MS
-      ? `, perhaps not yet: the last switch was ${isMany ? "recent" : `${span(switchMs)} ago`}`
-      : upMs < STABILITY_MS
-        ? `, perhaps not yet: up for only ${isMany ? "a short time" : span(upMs)}`
-        : "";
-  return `possible to ${site.site}${approval}${recent}`;
+  return readinessInBrief(readiness);
 }
 
 /** "shop, files: lyon; mail: paris": groups with the same text are listed together. */

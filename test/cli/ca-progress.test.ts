@@ -35,7 +35,7 @@ function verdict(w2: Seen, agentAtW1: Seen, agentAtW2: Seen = agentAtW1, w1: See
   ].join(" ");
 }
 
-test("a machine that is silent, of an older release or seen in two states is never safe", () => {
+test("a machine that is silent, has not reported its CAs or is seen in two states is never safe", () => {
   assert.equal(verdict(BOTH, BOTH), "trust");
   for (const doubtful of [null, {}, { signedBy: OLD }, { signedBy: OLD, trusts: [OLD] }]) {
     assert.equal(verdict(doubtful, BOTH), "trust witness/w2");

@@ -10,8 +10,6 @@ test("a service's requests are drained, also beside a database", () => {
   assert.deepEqual(agentFence(DATABASE, { stop: "20s" }), { agent: { requests: "2s", stop: "20s" } });
 });
 
-test("a database alone, and a cluster that cannot store the key yet, get no drain", () => {
+test("a database alone gets no drain", () => {
   assert.equal(agentFence(DATABASE, {}), "agent");
-  assert.equal(agentFence({}, {}, false), "agent");
-  assert.deepEqual(agentFence({}, { stop: "20s" }, false), { agent: { stop: "20s" } });
 });

@@ -1,6 +1,5 @@
 /**
  * `status` and `history --moves` with many groups: the command against an admin server over data.
- * An old witness is played by ignoring the filter.
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -81,51 +80,42 @@ const MOVE: Move = {
   ],
 };
 
-const [current, old] = [new SampleBackend(), new SampleBackend()];
-const servers: AdminServer[] = [];
-const addressOf = (backend: SampleBackend): string =>
-  `127.0.0.1:${servers[backend === current ? 0 : 1]?.port}`;
-const ask = (backend: SampleBackend, ...args: string[]) => run([...args, "-a", addressOf(backend)]);
+const backend = new SampleBackend();
+let server: AdminServer;
+const address = (): string => `127.0.0.1:${server.port}`;
+const ask = (...args: string[]) => run([...args, "-a", address()]);
 
 before(async () => {
-  current.answer = (request) => {
+  backend.answer = (request) => {
     if (request.kind === "moves")
       return { kind: "moves", report: { group: request.group, moves: [MOVE], kept: true } };
     const filter = request.kind === "status" ? request.filter : undefined;
     return { kind: "status", status: filter === undefined ? MANY : ensureFiltered(MANY, filter) };
   };
-  old.answer = () => ({ kind: "status", status: MANY });
-  for (const backend of [current, old])
-    servers.push(
-      await startAdminServer({ address: "127.0.0.1:0", backend, log: SILENT_LOG, version: "0.1.0" }),
-    );
+  server = await startAdminServer({ address: "127.0.0.1:0", backend, log: SILENT_LOG, version: "0.1.0" });
 });
 
-after(async () => {
-  for (const server of servers) await server.close(0);
-});
+after(() => server.close(0));
 
 const idsOf = ({ groups }: StatusReport): string[] => groups.map(({ group }) => group.id);
 
-test("status counts the groups and shows those that are not fine, the worst first, from an old witness too", async () => {
-  const [text, fromOld] = await Promise.all([ask(current, "status"), ask(old, "status")]);
+test("status counts the groups and shows those that are not fine, the worst first", async () => {
+  const text = await ask("status");
   assert.match(text.stdout, /^groups {4}297 fine, 3 not\nprimary {3}299 groups: lyon; mail: paris\n/);
   assert.deepEqual(text.stdout.match(/^GROUP \S+/gm), ["GROUP broken", "GROUP shop", "GROUP held"]);
   assert.match(text.stdout, /^ {2}db at paris: DOWN .*refused.*\(w1\)/m, "with the evidence");
-  assert.equal(fromOld.stdout, text.stdout);
   assert.deepEqual(
-    current.requests.map((request) => request.kind === "status" && request.filter),
+    backend.requests.map((request) => request.kind === "status" && request.filter),
     [{ briefAbove: 10 }, { groups: ["broken", "shop", "held"] }],
   );
-  assert.equal(old.requests.length, 1);
 });
 
 test("filters go to the witness, and a misspelt name is an error, not an empty answer", async () => {
   const [json, site, group, elsewhere] = await Promise.all([
-    ask(current, "status", "*o*", "--problems", "--site", "lyon", "--json"),
-    ask(current, "status", "--site", "pari"),
-    ask(current, "status", "x*", "--problems"),
-    ask(old, "status", "shop", "--site", "paris"),
+    ask("status", "*o*", "--problems", "--site", "lyon", "--json"),
+    ask("status", "--site", "pari"),
+    ask("status", "x*", "--problems"),
+    ask("status", "shop", "--site", "paris"),
   ]);
   assert.deepEqual(idsOf(JSON.parse(json.stdout) as StatusReport), ["shop", "broken"]);
   assert.deepEqual([site.exit, group.exit, elsewhere.exit], [1, 1, 0]);
@@ -135,14 +125,14 @@ test("filters go to the witness, and a misspelt name is an error, not an empty a
   assert.doesNotMatch(elsewhere.stdout, /no group is configured/);
 });
 
-test("a malformed name is an unknown group, as in the first release", async () => {
-  const { exit, stderr } = await ask(current, "status", "my shop");
+test("a malformed name is an unknown group", async () => {
+  const { exit, stderr } = await ask("status", "my shop");
   assert.equal(exit, 1);
   assert.match(stderr, /group my shop is not configured; .* \[unknown_group\]/);
 });
 
 test("the witness refuses too many patterns, a long one, and what is no glob", async () => {
-  const connection = await connectAdmin(addressOf(current), 30_000);
+  const connection = await connectAdmin(address(), 30_000);
   try {
     for (const groups of [Array<string>(11).fill("a"), ["*".repeat(64)], ["(a+)+"], [""]]) {
       const answer = await connection.request(
@@ -158,8 +148,8 @@ test("the witness refuses too many patterns, a long one, and what is no glob", a
 
 test("history --moves prints each move with its steps, and as JSON loses no field", async () => {
   const [text, json] = await Promise.all([
-    ask(current, "history", "shop", "--moves"),
-    ask(current, "history", "shop", "--moves", "--json"),
+    ask("history", "shop", "--moves"),
+    ask("history", "shop", "--moves", "--json"),
   ]);
   assert.deepEqual(JSON.parse(json.stdout), MOVE);
   assert.match(

@@ -2,16 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
-import { World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
-import { FAULT_FACTS_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { isMisdirected, namesEpochRecord } from "../../src/core/model/status/legacy-text.js";
+import { namesEpochRecord } from "../../src/core/model/status/legacy-text.js";
 import { worstFaults } from "../../src/core/model/status/readiness.js";
 import { encodeValue, TYPE, txtRdata } from "../../src/io/dns/rdata.js";
 import { encodeEpochMark } from "../../src/kinds/routes/zone/epoch.js";
 import { findNameFaults } from "../../src/kinds/routes/zone/name-faults.js";
-import { findCnameConflict } from "../../src/kinds/routes/zone/other-records.js";
-import { checkStatus } from "../../src/text/summary.js";
 import { cluster } from "./simulated-cluster.js";
 
 const config = documentOf(SMALL_CLUSTER);
@@ -26,31 +22,11 @@ function faultsWith(count: number, epochData = markOf("shop")) {
   return worstFaults(findNameFaults(group?.route[0] as never, context as never, [state]));
 }
 
-const byTextAlone = ({ code, message }: { code: string; message: string }) =>
-  isMisdirected({ code, message, witnesses: [] });
-
-test("a repointed name is recognised by its field, and by its text wherever that is truncated", () => {
-  for (let count = 1; count <= 100; count++)
-    for (const mark of [markOf("shop"), []]) {
-      const found = faultsWith(count, mark).map((one) => [one.isMisdirected, byTextAlone(one)]);
-      assert.deepEqual(found, [[true, true]], `${count} records`);
-    }
-});
-
-test("a foreign change that only blocks the next switch is not taken for a repointed name", () => {
-  for (const mark of [markOf("other"), [txtRdata("x".repeat(900))]])
-    assert.deepEqual(
-      faultsWith(1, mark).map((one) => [one.isMisdirected, byTextAlone(one)]),
-      [[undefined, false]],
-    );
-  const name = "n".repeat(253);
-  const wanted = new Map([[name, new Map([[TYPE.CNAME, [1]]])]]);
-  const order = { wanted, names: [], mark: { site: "s".repeat(63) } };
-  const message = findCnameConflict(order as never, [{ name, type: "MX", value: "" }]) ?? assert.fail();
-  const cut = worstFaults(faultsWith(1).map((one) => ({ ...one, message })));
+test("a repointed name is marked, but not a foreign change that only blocks the next switch", () => {
+  const marks = [markOf("shop"), [], markOf("other"), [txtRdata("x".repeat(900))]];
   assert.deepEqual(
-    cut.map((one) => [one.message.length, byTextAlone(one)]),
-    [[400, false]],
+    marks.map((mark) => faultsWith(1, mark).map((one) => one.isMisdirected)),
+    [[true], [true], [undefined], [undefined]],
   );
 });
 
@@ -75,22 +51,6 @@ test("the field decides, whatever the sentence says, and only for the name's own
   world.run(8000);
   assert.match(await printed("status shop --check"), /CRITICAL: shop: reworded/);
   assert.match(await printed("status mail --check"), /WARNING: mail: not ready.*reworded/);
-});
-
-test("beside an older member the fault is logged without its new field, once, and is still critical", () => {
-  const release = { ...THIS_RELEASE, logVersion: FAULT_FACTS_VERSION - 1 };
-  const world = new World({ seed: 1, config, loss: 0, delayMs: [1, 5], release });
-  world.run(8000);
-  world.outside.faults.set("shop", faultsWith(25));
-  world.run(10_000);
-  const witness = world.process("w-b").witness ?? assert.fail();
-  const { appliedIndex } = witness.state;
-  world.run(5000);
-  assert.ok(witness.state.appliedIndex - appliedIndex < 3);
-  assert.doesNotMatch(JSON.stringify(witness.state), /isMisdirected/);
-  const response = witness.status();
-  assert.ok(response.kind === "status");
-  assert.equal(checkStatus(response.status).state, "critical");
 });
 
 test("a name that another cluster manages is distinguished from one that no cluster does", () => {

@@ -1,10 +1,8 @@
 /** `pointsman takeover` without a terminal. test/e2e/takeover.slow.ts has real processes and a terminal. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import type { TakeoverReport } from "../../src/core/model/takeover.js";
-import { run } from "./command.js";
 import { cluster } from "./simulated-cluster.js";
 
 async function withoutMajority(context: TestContext): ReturnType<typeof cluster> {
@@ -53,14 +51,4 @@ test("until the others rejoin, nobody is told to promote, add or resume anything
     assert.match(text, /only w-b votes.*w-a and w-c rejoin automatically/);
     assert.doesNotMatch(text, /members promote|add a witness|entries to go|then resume/);
   }
-});
-
-test("a witness of a release without the call is told apart from a failed takeover", async (context) => {
-  const server = new Server();
-  context.after(() => server.forceShutdown());
-  const port = await new Promise<number>((resolve) =>
-    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, bound) => resolve(bound)),
-  );
-  const { stderr } = await run(["takeover", "--to", "b", "--primary-off", "-a", `127.0.0.1:${port}`]);
-  assert.match(stderr, /upgrade and restart that witness/);
 });

@@ -99,7 +99,7 @@ test("a takeover is advised only away from a site that is down and serves nothin
     "another group is up there": leaderless(probed("down", "up"), probed("up", "up")),
     "only the way to the primary is broken": leaderless(probed("up", "down", clients("not_served"))),
     "it reaches no site": leaderless(probed("down", "down")),
-    "an older witness": leaderless(GROUP),
+    "it has no probes of its own": leaderless(GROUP),
   };
   for (const [why, status] of Object.entries(cases)) assert.equal(advised(status), undefined, why);
 });

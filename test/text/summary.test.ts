@@ -87,7 +87,10 @@ describe("status --check", () => {
     ],
     [
       "somebody has pointed a name at an unknown address",
-      withFaults([fault("foreign_change", "www has A 10.9.9.9, expected A 10.2.0.10")], []),
+      withFaults(
+        [{ ...fault("foreign_change", "www has A 10.9.9.9, expected A 10.2.0.10"), isMisdirected: true }],
+        [],
+      ),
       2,
       /^shop: www has A 10.9.9.9/,
     ],
@@ -129,26 +132,12 @@ describe("the summary", () => {
   it("has two lines when nothing is wrong, with groups of which the same is true together", () => {
     const groups = ["shop", "files"].map((id) => groupWith({ id }));
     const moved = groupWith({ id: "mail", ticket: { ...GROUP.group.ticket, site: PARIS }, routed: null });
-    assert.deepEqual(renderSummary(statusOf(...groups, moved), PLAIN), [
-      "primary   shop, files: lyon; mail: paris",
-      "failover  shop, files: possible to paris; mail: possible to lyon",
-    ]);
-  });
-
-  it("says what would stop or delay a failover now", () => {
-    const said = (group: GroupReport) => renderSummary(statusOf(group), PLAIN)[1] ?? "";
-    assert.match(said(groupWith({ mode: "hold" })), /impossible, on hold/);
-    const none = { ...GROUP.group.ticket, status: "none" as const, site: null };
-    assert.match(said(groupWith({ ticket: none })), /impossible, there is no primary yet/);
-    assert.match(said(groupWith({ mode: "approve" })), /possible to paris, after your approval/);
-    assert.match(
-      said(groupWith({ lastSwitchAtMs: NOW_MS - 5_000 })),
-      /not yet: the last switch was 5\.0 s ago/,
+    assert.deepEqual(
+      renderSummary(statusOf(...groups, { ...moved, readiness: { ...moved.readiness, to: LYON } }), PLAIN),
+      [
+        "primary   shop, files: lyon; mail: paris",
+        "failover  shop, files: ready: paris in about 3 s; mail: ready: lyon in about 3 s",
+      ],
     );
-    const young = groupWith();
-    const sites = young.sites.map((site) =>
-      site.site === LYON ? site : { ...site, sinceMs: NOW_MS - 3_000 },
-    );
-    assert.match(said({ ...young, sites }), /not yet: up for only 3\.0 s/);
   });
 });

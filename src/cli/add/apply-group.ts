@@ -4,7 +4,6 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { parseConfig } from "../../config/config.js";
 import { siteId } from "../../core/base/ids.js";
 import { findGroup, targetKey } from "../../core/model/config.js";
-import { CRASH_VERSION, REQUESTS_VERSION } from "../../core/model/log/log-version.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { DEFAULTS } from "../../schema/defaults.js";
 import { formatDuration } from "../../schema/values.js";
@@ -37,12 +36,6 @@ export async function applyGroup(
   cli: Cli,
 ): Promise<void> {
   const { id, move } = group;
-  const { logVersion } = await client.members();
-  // Until every member is upgraded, the log cannot hold that key.
-  const data = group.data && {
-    ...group.data,
-    ...(logVersion < CRASH_VERSION && { confirmCrash: undefined }),
-  };
   const edited = await editedConfig(client, (yaml, config) => {
     // The questions took a while.
     const rival = findGroup(config, id) ?? groupMoving(config, move);
@@ -54,7 +47,7 @@ export async function applyGroup(
       );
     const groups = yaml.get("groups");
     if (isMap(groups)) groups.flow = false;
-    yaml.setIn(["groups", id], sectionOf({ ...group, data }, yaml.hasIn(["probes", "confirm"]), logVersion));
+    yaml.setIn(["groups", id], sectionOf(group, yaml.hasIn(["probes", "confirm"])));
   });
   const request = { ...edited, by, reason: `pointsman add ${move}`, allowInterruption: false };
   refuseSharedPort(request.document, id);
@@ -77,14 +70,14 @@ export async function applyGroup(
 }
 
 /** `hasConfirm`: the cluster has its own timing for all checks. */
-function sectionOf(group: NewGroup, hasConfirm: boolean, logVersion: number): unknown {
+function sectionOf(group: NewGroup, hasConfirm: boolean): unknown {
   const { agents, units } = group;
   const sites = group.sites.map((site) => ({
     ...site,
     target: { ...site.target, ...(!hasConfirm && PROBES) },
   }));
   const limits = units.length === 0 ? {} : { stop: formatDuration(stopMsFor(units)) };
-  const fence = agents === undefined ? "none" : agentFence(group, limits, logVersion >= REQUESTS_VERSION);
+  const fence = agents === undefined ? "none" : agentFence(group, limits);
   const comment = `Added by \`pointsman add ${group.move}\`.`;
   return parseDocument(toYaml(comment, groupSection({ ...group, sites }, fence, agents))).contents;
 }

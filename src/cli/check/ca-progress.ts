@@ -15,7 +15,7 @@ export function trustOf(name: string, witnesses: Witnesses): MachineTrust {
   const doubt = (): string | null => {
     if (seen.length === 0) return "does not answer with TLS: start it, or read its log";
     if (seen.some((one) => one.trusts?.join() !== trusts.join() || one.signedBy !== signedBy))
-      return "has not reported which CAs it trusts: check again in 15 seconds, and upgrade any machine that runs an older release";
+      return "has not reported which CAs it trusts: check again in 15 seconds";
     const isFaulty =
       !isAgent && reports.some(({ warnings }) => warnings.some(({ code }) => code === "tls_files"));
     return isFaulty ? "has faulty files: correct them, as `pointsman tls check` says" : null;

@@ -73,10 +73,9 @@ export async function checkTls(
 
 function evaluate(witness: string, found: StatusReport | string): TlsCheck["witnesses"][number] {
   if (typeof found === "string") return { witness, tls: null, problems: [found], remarks: [] };
-  const { tls } = found;
-  if (tls === undefined)
-    return { witness, tls: null, problems: ["it runs a release without TLS: upgrade it"], remarks: [] };
-  if (tls.mode === "off") return { witness, tls, problems: ["its configuration has no `tls`"], remarks: [] };
+  const { tls = null } = found;
+  if (tls === null || tls.mode === "off")
+    return { witness, tls, problems: ["its configuration has no `tls`"], remarks: [] };
   const callers = (isLately: boolean): string[] =>
     tls.unproven
       .filter(({ ageMs }) => ageMs < RECENT_MS === isLately)

@@ -4,7 +4,6 @@ import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
-import { REVOCATION_GUARD_VERSION } from "../../core/model/log/log-version.js";
 import { asksForForce } from "../../core/model/status/legacy-text.js";
 import { certificatesIn, readTlsFile } from "../../io/tls/credentials.js";
 import { DAY_MS, readIdentity } from "../../io/tls/verify.js";
@@ -83,7 +82,7 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
     async (name: string, options: ChangeOptions & { olderThan?: string; force: boolean }) => {
       const { by, olderThan, force } = options;
       const kept = olderThan === undefined ? null : await readKept(olderThan, name);
-      if (/^(witness|agent)\//.test(name)) await checkMachine(name, kept, options, cli);
+      if (/^(witness|agent)\//.test(name)) await noteUnknownMachine(name, options, cli);
       const untilWallMs = kept === null ? Date.now() : Date.parse(kept.validFrom) - 1;
       const request = { kind: "access_revoke", name, untilWallMs, by, force } as const;
       await writeAndPrint(request, options, cli).catch(asUsageError);
@@ -102,34 +101,16 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
   );
 }
 
-/** Scripts know a missing `--force` as a usage error, whether the command or the witness finds it. */
+/** Scripts know a missing `--force` as a usage error. */
 function asUsageError(error: Error): never {
   throw asksForForce(error.message) ? usageError(error.message) : error;
 }
 
-/** Points out a misspelt name, and does the witness's check itself while any member may lack it. */
-async function checkMachine(
-  name: string,
-  kept: X509Certificate | null,
-  options: ClientOptions & { force: boolean },
-  cli: Cli,
-): Promise<void> {
+/** Points out a misspelt name. */
+async function noteUnknownMachine(name: string, options: ClientOptions, cli: Cli): Promise<void> {
   const { status } = await askRequest(options, cli.note, { kind: "status", linearizable: false }, "status");
   const machines = machinesOf(status);
-  if (!machines.includes(name))
-    return cli.note(`${name} is not in the cluster, which has ${machines.join(", ")}.`);
-  const { report } = await askRequest(options, cli.note, { kind: "members" }, "members");
-  if (report.logVersion >= REVOCATION_GUARD_VERSION) return;
-  const inUse = status.tls?.certificates.find((one) => one.name === name);
-  if (options.force || (kept !== null && inUse?.expiresWallMs === Date.parse(kept.validTo))) return;
-  const remedy =
-    kept === null
-      ? `Run \`pointsman tls renew ${name}\`, copy the files, and revoke with --older-than`
-      : "It has not been seen with the new certificate yet: copy the files and wait 15 seconds";
-  const effect = name.startsWith("agent/") ? "its site could not serve" : "it could not vote";
-  throw usageError(
-    `${name} is in the cluster, and ${effect} until it has a new certificate. ${remedy}; or give --force`,
-  );
+  if (!machines.includes(name)) cli.note(`${name} is not in the cluster, which has ${machines.join(", ")}.`);
 }
 
 /** The certificate that is to stay valid. */
@@ -147,10 +128,8 @@ function renderAccess({ tokens, revocations }: AccessReport): string {
   return rows.length === 0 ? "no token is granted, and no certificate is revoked" : columns(rows).join("\n");
 }
 
-function expiryOf({ role, expiresWallMs, acceptedAfterExpiry }: AccessReport["tokens"][number]): string {
+function expiryOf({ expiresWallMs, acceptedAfterExpiry }: AccessReport["tokens"][number]): string {
   const date = instant(expiresWallMs);
   if (expiresWallMs >= Date.now()) return `expires ${date}`;
-  if (role !== "heartbeat" || acceptedAfterExpiry === false) return `expired ${date}`;
-  // A witness of release 0.2.0 does not say.
-  return `expired ${date}, but still accepted${acceptedAfterExpiry ? "" : " unless tls.expired is refuse"}`;
+  return `expired ${date}${acceptedAfterExpiry ? ", but still accepted" : ""}`;
 }

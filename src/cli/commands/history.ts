@@ -101,11 +101,7 @@ async function showMoves(group: string | undefined, options: HistoryOptions, cli
   const moves = report.moves.slice(-options.limit);
   if (options.json) for (const move of moves) cli.json(move);
   else for (const line of renderMoves(moves, cli.paint)) cli.out(line);
-  if (!report.kept)
-    cli.note(
-      "moves are kept once every witness runs this release; `pointsman members` shows which one does not",
-    );
-  else if (moves.length === 0) cli.note(`no moves of group ${group} are kept`);
+  if (moves.length === 0) cli.note(`no moves of group ${group} are kept`);
 }
 
 function moreRemark(areNewest: boolean, shown: readonly AuditRecord[]): string {

@@ -5,7 +5,7 @@ import { WEBHOOK_FORMATS } from "../../kinds/notifiers/webhook/spec.js";
 import { columns } from "../../text/table.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import type { AddOptions } from "../config/receivers.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { EXIT } from "../exit-codes.js";
 import { withClient } from "../request/ask.js";
 import {
   type ClientOptions,
@@ -51,7 +51,7 @@ export function registerNotify(program: Command, cli: Cli, user: string): void {
     );
   withClientOptions(withBy(test, user)).action(
     async (receivers: string[], options: Options & { everyWitness: boolean }) =>
-      print(await (options.everyWitness ? testAll : testOne)(receivers, options, cli), {}, options, cli),
+      print(await sendTests(receivers, options.everyWitness, options, cli), {}, options, cli),
   );
 }
 
@@ -85,7 +85,7 @@ function registerAdd(notify: Command, cli: Cli, user: string): void {
         addReceiver(client, receiver, options, cli),
       );
       if (!options.json) cli.out(`The receiver ${name} is in force (version ${version}). Test messages:`);
-      print(await testAll([name], options, cli), { receiver: name, version }, options, cli);
+      print(await sendTests([name], true, options, cli), { receiver: name, version }, options, cli);
       if (cli.exit !== EXIT.ok)
         cli.note(
           `Remove the cause and repeat this command, with --replace if you change it${given.server && !given.security && !given.user ? " (a plain relay on port 25 needs --security none)" : ""}; or run \`pointsman notify remove ${name}\`.`,
@@ -108,31 +108,15 @@ function print(results: Results, more: object, { json }: Options, cli: Cli): voi
   if (!ok) cli.finish(EXIT.refused);
 }
 
-async function testOne(
+/** A witness that does not answer the others yields one failed result, for the receiver `*`. */
+async function sendTests(
   receivers: string[],
+  everyWitness: boolean,
   options: Options,
   cli: Cli,
-  everyWitness = false,
 ): Promise<Results> {
   const { witness, results } = await withClient(options, cli.note, (client) =>
     client.testNotify({ receivers, by: options.by, everyWitness }),
   );
-  return results.map((one) => ({ witness, ...one }));
-}
-
-/** An unreachable witness yields one failed result, for the receiver `*`. */
-async function testAll(receivers: string[], options: Options, cli: Cli): Promise<Results> {
-  const { members } = await withClient(options, cli.note, (client) => client.members());
-  const relayed = await testOne(receivers, options, cli, true);
-  const voters = members.flatMap(({ member }) => (member.role === "voter" ? [member] : []));
-  const all = voters.map(async ({ witness, admin }): Promise<Results> => {
-    const known = relayed.filter((one) => one.witness === witness);
-    if (known.length > 0) return known;
-    // Witnesses of an older release do not pass the request on.
-    return testOne(receivers, { ...options, address: [admin] }, cli).catch((error: unknown) => {
-      if (!(error instanceof CliError)) throw error;
-      return [{ witness, receiver: "*", ok: false, message: error.message }];
-    });
-  });
-  return (await Promise.all(all)).flat();
+  return results.map((one) => ({ witness, ...one })).toSorted((a, b) => a.witness.localeCompare(b.witness));
 }

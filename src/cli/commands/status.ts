@@ -95,7 +95,7 @@ export function registerStatus(program: Command, cli: Cli): void {
 
 type Asker = (filter: StatusFilter) => Promise<StatusReport | Refusal>;
 
-/** Asks one witness. An older release ignores the filter and returns everything, so it is asked only once. */
+/** Asks one witness. Once it has sent all groups, later filters are applied to that answer. */
 function asker(connection: AdminConnection, deadline: Deadline, { linearizable }: StatusOptions): Asker {
   let whole: StatusReport | null = null;
   return async (filter) => {

@@ -130,7 +130,7 @@ async function vouch(status: StatusReport, group: string, { json }: WaitOptions,
   );
   const silent = [...new Set(moving.flatMap((one) => silentAgents(one, status)))];
   const strays = moving
-    .flatMap(({ readiness }) => readiness?.obstacles ?? [])
+    .flatMap(({ readiness }) => readiness.obstacles)
     .filter(({ code }) => code === "agent_stray");
   // The rest of the message recommends this very command.
   for (const message of new Set(strays.map((one) => withoutStrayRemedy(one.message))))

@@ -1,7 +1,6 @@
 /** `pointsman takeover --to SITE`: carry on without a lost majority of the witnesses, and move the groups. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import type { AdminClientError } from "../../client/connection.js";
 import { siteId } from "../../core/base/ids.js";
 import type { AdminResponse } from "../../core/model/admin.js";
 import type { TakeoverReport, TakeoverRequest } from "../../core/model/takeover.js";
@@ -61,17 +60,9 @@ async function takeOver(given: TakeoverOptions, cli: Cli): Promise<void> {
     by,
     ...(despiteChecks && { despiteChecks }),
   };
-  let isUnsupported = false;
   const first = await ask<AdminResponse>(given, cli.note, (witness, { leftMs }) =>
-    witness.request(request, leftMs).catch((error: AdminClientError) => {
-      isUnsupported ||= error.isUnsupported;
-      throw error;
-    }),
-  ).catch((error: unknown) => {
-    if (isUnsupported && error instanceof CliError && error.code === "admin_failed")
-      cli.note("Release 0.2.0 cannot take over: upgrade and restart that witness, and repeat the command.");
-    throw error;
-  });
+    witness.request(request, leftMs),
+  );
   // Only one witness may take over.
   const options = { ...given, address: [first.address] };
   const { witness, stage } = printable(expectKind(first.answer, "takeover").report);

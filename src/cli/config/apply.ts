@@ -83,10 +83,6 @@ async function apply(
     if (needs.length > 0) cli.note(renderNeeds(needs));
     throw refusalError(refusal, trial);
   }
-  if (trial.effects === undefined && trial.differences.length > 0)
-    cli.note(
-      "warning: this witness runs an older release, which does not check whether the change interrupts a service",
-    );
   if (trial.unchanged || options.dryRun) {
     if (json) cli.json({ changed: false, version: baseVersion, trial });
     else

@@ -101,7 +101,7 @@ async function awaitStandby(
     if (status === null || report === undefined || plan?.kind !== "initial" || plan.status !== "done") return;
     // A new standby is briefly "not ready", between its first report and its first passing check.
     const isNew = status.clusterTimeMs - (plan.endedAtMs ?? 0) < NEW_GROUP_MS && report.data !== undefined;
-    if (!isNew && report.readiness?.state !== "pending") return;
+    if (!isNew && report.readiness.state !== "pending") return;
     const { refusal } = await client.plan({ group, to: options.to ?? standbyOf(report) });
     if (refusal?.code !== "not_eligible") return;
     if (isFirst)
@@ -112,7 +112,7 @@ async function awaitStandby(
 
 /** If none would take over, any other site: the plan for it will say what is wrong. */
 function standbyOf({ group, sites, readiness }: GroupReport): string {
-  return readiness?.to ?? (sites.find(({ site }) => site !== group.ticket.site) ?? sites[0])?.site ?? "";
+  return readiness.to ?? (sites.find(({ site }) => site !== group.ticket.site) ?? sites[0])?.site ?? "";
 }
 
 /** Refuses a drill that could not begin, or could not come back. */
@@ -120,13 +120,9 @@ async function checkStart(client: AdminClient, group: string, wanted?: string): 
   const to = wanted ?? standbyOf((await client.explain({ group })).report);
   const { refusal } = await client.plan({ group, to });
   if (refusal !== null) throw notBegun(exitOfRefusal(refusal.code), refusal.code, refusal.message);
-  if (!(await client.moves({ group })).kept) {
-    const message = "moves are measured once every witness runs this release: see `pointsman members`";
-    throw notBegun(exitOfRefusal("older_release"), "older_release", message);
-  }
   const report = await reportOf(client, group);
   const { group: before, sites, together = [], clients } = report;
-  let cacheMs = report.cacheMs ?? report.readiness?.outage?.cacheMs ?? 0;
+  let cacheMs = report.cacheMs ?? 0;
   const { status, site: home } = before.ticket;
   const noWayBack = (why: string): CliError =>
     notBegun(EXIT.refused, "drill_no_way_back", `${why}; see \`pointsman explain ${group}\``);

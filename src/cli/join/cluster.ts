@@ -5,7 +5,6 @@ import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
-import { INVITATIONS_VERSION } from "../../core/model/log/log-version.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { authorityName, isOwnAuthority } from "../../io/tls/chain.js";
 import { isLoopback } from "../../io/tls/warnings.js";
@@ -101,11 +100,6 @@ export async function inspectCluster(client: AdminClient, { dir }: InviteOptions
   const { config, status } = await viewOf(client);
   const cannot = (what: string, remedy: string): Error => joinError("cannot_invite", what, remedy);
   const byHand = "set the machine up by hand (docs/operate/members.md, docs/guides/agents.md)";
-  if ((await client.members()).logVersion < INVITATIONS_VERSION)
-    throw cannot(
-      "not every witness has run this release yet",
-      `upgrade those that \`pointsman members\` names, or ${byHand}`,
-    );
   const own = status.tls?.certificates.find(({ name }) => name === `witness/${status.witness}`);
   if (config.tls === undefined || own === undefined)
     throw cannot("an invitation needs TLS", `switch it on (docs/operate/tls.md), or ${byHand}`);

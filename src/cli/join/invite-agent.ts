@@ -10,7 +10,6 @@ import {
   siteOfAgent,
 } from "../../core/model/agents/lease.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
-import { REQUESTS_VERSION } from "../../core/model/log/log-version.js";
 import type { Ticket } from "../../core/model/state.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
@@ -246,7 +245,7 @@ async function listAgent(
   const hasRun =
     status.agents.some(({ agent }) => agent === site) || mayBeServing(ticketOf(status, id), site);
   const agents = [...(isImplied && !hasRun ? [] : agentsAt(group, site)), name];
-  const fence = agentFence(group, {}, (await client.members()).logVersion >= REQUESTS_VERSION);
+  const fence = agentFence(group, {});
   let before = "";
   const { document } = await editedConfig(client, (yaml) => {
     before = yaml.toString({ lineWidth: 0 });

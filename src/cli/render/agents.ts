@@ -73,7 +73,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
       if (hasLeader) for (const line of complaints(target, status)) below.push(`${agent}: ${line}`);
     }
   }
-  const obstacles = report.readiness?.obstacles.filter(({ code }) => code.startsWith("agent_")) ?? [];
+  const obstacles = report.readiness.obstacles.filter(({ code }) => code.startsWith("agent_"));
   below.push(...obstacles.map(formatObstacle));
   return [
     head.join("   "),

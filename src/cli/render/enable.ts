@@ -32,7 +32,7 @@ export function renderEnabling(
           : `${interrupts ? "INTERRUPTS: " : ""}It ${text}.`,
       ),
       ...(first === null ? [] : firstSteps(group, first)),
-      ...(report?.readiness?.obstacles ?? [])
+      ...(report?.readiness.obstacles ?? [])
         .filter(isAwaitedCopy)
         .map(({ site }) => `The database at ${site} is empty, so it gets a copy of the primary's.`),
       mode === "approve"
@@ -44,7 +44,7 @@ export function renderEnabling(
           ]
         : []),
     ];
-    const obstacles = report?.readiness?.obstacles.filter(({ code }) => !EXPECTED.has(code)) ?? [];
+    const obstacles = report?.readiness.obstacles.filter(({ code }) => !EXPECTED.has(code)) ?? [];
     return [
       `What changes for ${group.id}:`,
       ...printable(changes).map((line) => `  ${line}`),

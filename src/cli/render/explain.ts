@@ -67,15 +67,13 @@ export function renderExplanation(
     `  ${formatPolicyStatus(report)} ${paint.dim(`[${standing.code}]`)}`,
   ];
   const { readiness } = report;
-  if (readiness !== undefined) {
-    const outage =
-      readiness.outage === null ? [] : renderOutage(readiness.outage, report.group.ticket.lease?.stopMs);
-    lines.push(
-      "",
-      title("If the primary failed now"),
-      ...indent([...renderReadiness(readiness, paint, standing.message), ...outage], 2),
-    );
-  }
+  const outage =
+    readiness.outage === null ? [] : renderOutage(readiness.outage, report.group.ticket.lease?.stopMs);
+  lines.push(
+    "",
+    title("If the primary failed now"),
+    ...indent([...renderReadiness(readiness, paint, standing.message), ...outage], 2),
+  );
   if (group.plan !== null && nowMs !== null) {
     lines.push("", title(group.plan.status === "running" ? "The plan under way" : "The last plan"));
     lines.push(

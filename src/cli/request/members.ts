@@ -3,7 +3,7 @@
  *
  * Any witness knows the members, but only the leader knows their replication progress. The first response identifies
  * the leader, which is then asked too: through the witness that responded, which needs no further login, or else
- * directly, since older releases do not pass the question on. If both fail, the first response is used.
+ * directly, in case that witness cannot reach it. If both fail, the first response is used.
  */
 import type { AdminResponse, MembersReport } from "../../core/model/admin.js";
 import { Deadline } from "../../io/net/deadline.js";

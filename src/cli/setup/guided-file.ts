@@ -67,9 +67,8 @@ export function needsAgents({ route, data }: Service): boolean {
 export function agentFence(
   { data }: Pick<Service, "data">,
   limits: { readonly stop?: string },
-  canDrain = true,
 ): string | object {
-  const hasRequests = canDrain && (data === undefined || limits.stop !== undefined);
+  const hasRequests = data === undefined || limits.stop !== undefined;
   const agent = { ...(hasRequests && { requests: REQUESTS }), ...limits };
   return Object.keys(agent).length === 0 ? "agent" : { agent };
 }

@@ -312,7 +312,7 @@ export interface StatusReport {
   readonly configDiffers: boolean;
   /**
    * Why the cluster does not accept this witness's newer configuration, with the remedy; null: it may accept it, or
-   * there is none. Witnesses of older releases do not report this.
+   * there is none.
    */
   readonly configRefusal: string | null;
   readonly witnesses: readonly WitnessRecord[];
@@ -320,17 +320,17 @@ export interface StatusReport {
   readonly members: readonly MemberReport[];
   readonly groups: readonly GroupReport[];
   readonly agents: readonly AgentHeard[];
-  /** Added by the process, as the core knows no connections. Absent in the answer of an older release. */
+  /** Added by the process, as the core knows no connections. */
   readonly tls?: TlsReport;
   /** Also added by the process: the path of this witness's file, if that lists none of the other witnesses. */
   readonly loneFile?: string;
-  /** Likewise: this witness, and the witnesses and agents connected to it. Older releases are missing. */
+  /** Likewise: this witness, and the witnesses and agents connected to it. */
   readonly runtimes?: readonly RuntimeReport[];
   /** Absent: the configuration has no `notify`. */
   readonly receivers?: readonly ReceiverReport[];
   /** The sites under maintenance. Absent: none. */
   readonly maintenance?: readonly Maintenance[];
-  /** Absent: no filter was given, or the witness is of an older release and ignored it. */
+  /** Absent: no filter was given. */
   readonly selection?: StatusSelection;
 }
 
@@ -346,7 +346,7 @@ export interface MovesReport {
   readonly group: string;
   /** Oldest first. */
   readonly moves: readonly Move[];
-  /** False: none are kept yet, because a member may run an older release. */
+  /** Always true; released clients read it. */
   readonly kept: boolean;
 }
 
@@ -428,17 +428,16 @@ export interface GroupReport {
   readonly fence: "none" | "exec" | "agent";
   /** Why the group stays or moves (`standing` is the wire name). */
   readonly standing: PolicyStatus;
-  /** Absent in the answer of an older release. */
-  readonly readiness?: Readiness;
+  readonly readiness: Readiness;
   /** The groups that move as one, this one included, in their order. Absent: it moves alone. */
   readonly together?: readonly string[];
-  /** Absent: agents do not fence the group, or the witness is of an older release. */
+  /** Absent: agents do not fence the group. */
   readonly failsafe?: FailsafeStatus;
   /** Current even without a leader. Absent: the group has no `client` check. */
   readonly clients?: ClientStatus;
   /** One for each site, while the answering witness hears no leader and `sites` is therefore old. Else absent. */
   readonly ownProbes?: readonly OwnProbe[];
-  /** The longest TTL of its records. Absent in a brief report, and from an older release. Unit: ms. */
+  /** The longest TTL of its records. Absent in a brief report. Unit: ms. */
   readonly cacheMs?: number;
   /** Absent in a brief report, and if the group has no `data`. */
   readonly data?: DataReport;
@@ -466,7 +465,7 @@ export interface PolicyStatus {
   readonly evidence: readonly string[];
   /** Something is wrong although nothing is done: worth a note in the log. */
   readonly noteworthy: boolean;
-  /** The failover that an observed group would have begun. An older witness omits this and the fields below. */
+  /** The failover that an observed group would have begun. */
   readonly withheld?: WithheldMove;
   /** The progress of another group that the running plan waits for. */
   readonly awaited?: string;
@@ -490,7 +489,7 @@ export type PlanRemedy = (typeof PLAN_REMEDIES)[number];
 export interface PlanRefusal {
   readonly code: RefusalCode;
   readonly message: string;
-  /** Absent in the answer of an older release. */
+  /** Absent with `no_leader`. */
   readonly remedy?: PlanRemedy;
 }
 
@@ -504,9 +503,7 @@ export interface PlanPreview {
   readonly refusal: PlanRefusal | null;
   /** Why the witness that was asked could not carry it out if it led; another one leads, and may be able to. */
   readonly obstacle?: string;
-  /**
-   * Readiness for a failover, regardless of `to`. Absent if a new fault has just been found, or from an older release.
-   */
+  /** Readiness for a failover, regardless of `to`. Absent if a new fault has just been found. */
   readonly readiness?: Readiness;
   /** The share of each group that moves together with it, itself included, in their order. Absent: it moves alone. */
   readonly together?: readonly SharePreview[];

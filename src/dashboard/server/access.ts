@@ -102,11 +102,6 @@ export class Access {
   }
 }
 
-/** Release 0.2.0 left the token itself in a cookie, for as long as the token lasts. */
-export function dropTokenCookie(request: IncomingMessage, response: ServerResponse): void {
-  if (cookieOf(request, COOKIE) !== "") setCookie(response, COOKIE, "", 0);
-}
-
 /** Why a request that changes something may have been sent by another web page; null: it comes from ours. */
 export function refusalOfOrigin({ headers }: IncomingMessage): Refusal | null {
   if (!/^application\/json\s*(;|$)/i.test(headers["content-type"] ?? ""))
@@ -127,7 +122,8 @@ function cookieName({ headers: { host = "" } }: IncomingMessage): string {
   return `${COOKIE}-${/:(\d{1,5})$/.exec(host)?.[1] ?? 443}`;
 }
 
-function cookieOf(request: IncomingMessage, name = cookieName(request)): string {
+function cookieOf(request: IncomingMessage): string {
+  const name = cookieName(request);
   const pair = request.headers.cookie?.split(/; */).find((one) => one.startsWith(`${name}=`));
   return pair?.slice(name.length + 1) ?? "";
 }

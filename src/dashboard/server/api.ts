@@ -16,7 +16,7 @@ import { historyAnswer } from "../../protocol/admin/history.js";
 import { type CoreMethodName, readRequest } from "../../protocol/admin/methods.js";
 import { historyQuery, isRefusal, readQuery } from "../../protocol/admin/requests.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
-import { type Access, dropTokenCookie, refusalOfOrigin } from "./access.js";
+import { type Access, refusalOfOrigin } from "./access.js";
 import type { Feed } from "./feed.js";
 import type { AskWitness } from "./messages.js";
 import type { Topic } from "./renderer.js";
@@ -76,7 +76,6 @@ export class Api {
       ["DELETE session", (one) => this.#write(one, this.#logOut)],
     ]).get(route);
     if (handle === undefined) return false;
-    dropTokenCookie(call.request, call.response);
     const refusal = await handle(call);
     if (refusal !== null) sendRefusal(call.response, refusal);
     return true;

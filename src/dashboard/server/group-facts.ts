@@ -320,7 +320,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
     return standby === null ? served + clause : `${served}. ${standby}`;
   };
   const again = outcome === null ? "" : " again";
-  const problems = readiness?.problems.map(sentence).join("\n") ?? "";
+  const problems = readiness.problems.map(sentence).join("\n");
   const waiting = find("rejoin_waits")?.facts.site;
   if (waiting !== undefined)
     return {
@@ -328,7 +328,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       state: "warning",
       status: `the database at ${waiting} waits for your decision`,
       headline: headlineWith(`, and the database at ${waiting} waits for your decision`),
-      detail: readiness?.problems.length ? problems : "",
+      detail: problems,
       advice: `Site ${waiting} has writes that the primary lacks, possibly acknowledged: ${describeChoices(id, waiting)}.`,
     };
   if (find("not_ready"))
@@ -339,7 +339,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       headline: headlineWith(`, but is not ready to fail over${again}`),
       detail: problems,
     };
-  if (worst !== undefined && readiness?.state !== "pending")
+  if (worst !== undefined && readiness.state !== "pending")
     return {
       ...PLAIN,
       state: "warning",
@@ -356,7 +356,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       headline: headlineWith(", but clients were recently shut out"),
       detail: sentence(formatGaps(gaps, nowMs)),
     };
-  if (readiness?.state === "pending")
+  if (readiness.state === "pending")
     return {
       ...PLAIN,
       state: "fine",
@@ -364,7 +364,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       headline: headlineWith(`, and will soon be ready to fail over${again}`),
       detail: problems,
     };
-  const outlook = `If ${ticket.site} failed now, ${report.readiness?.to ?? "another site"} would take over${expected(report)}.`;
+  const outlook = `If ${ticket.site} failed now, ${report.readiness.to ?? "another site"} would take over${expected(report)}.`;
   const detail =
     report.fence === "none"
       ? `${outlook} Nothing would stop ${ticket.site} from serving too.`
@@ -426,13 +426,12 @@ function powerOffAdvice(group: string, to: string): string {
 
 /** The end of a sentence about a failover: the approval that it needs, or else its expected outage, if known. */
 function expected({ readiness }: GroupReport, formatTime = formatExpected): string {
-  if (readiness?.needsApproval === true) return " once you approve";
-  return readiness?.outage == null ? "" : ` ${formatTime(readiness.outage)}`;
+  if (readiness.needsApproval) return " once you approve";
+  return readiness.outage === null ? "" : ` ${formatTime(readiness.outage)}`;
 }
 
-function readinessOf(report: GroupReport): Row["readiness"] {
+function readinessOf(report: GroupReport): NonNullable<Row["readiness"]> {
   const { readiness } = withoutDataReasons(report);
-  if (readiness === undefined) return null;
   const { state, to, obstacles, warnings } = readiness;
   const problems = [...obstacles, ...warnings].map(({ message }) => message);
   if (observedOf(report) !== null) return { state, text: "no: it is only observed", problems };

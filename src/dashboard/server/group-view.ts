@@ -258,7 +258,6 @@ function readinessPoints(
   { group, readiness, fence, failsafe }: GroupReport,
   lastSteps: readonly { readonly step: string; readonly attempt: number }[],
 ): Point[] {
-  if (readiness === undefined) return [];
   const { state, to, needsApproval, outage, obstacles, warnings, cautions = [] } = readiness;
   const found =
     (tone: Point["tone"]) =>
@@ -402,7 +401,7 @@ function moveEffect(config: GroupConfig, state: GroupState, { readiness }: Group
         ? `Clients may be without service from ${steps[first]?.step} on; there is no earlier move to estimate for how long.`
         : `Expect about ${span(ms)} without service.`;
   const ttls = config.route.map((route) => ("ttlSeconds" in route ? route.ttlSeconds * 1000 : 0));
-  const cacheMs = readiness?.outage?.cacheMs ?? Math.max(0, ...ttls);
+  const cacheMs = readiness.outage?.cacheMs ?? Math.max(0, ...ttls);
   return cacheMs === 0
     ? outage
     : `${outage} Some clients may use the old address for up to ${span(cacheMs)}.`;

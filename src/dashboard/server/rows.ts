@@ -69,7 +69,6 @@ function isAtRest({ group, standing, readiness, together }: GroupReport): boolea
     together === undefined &&
     standing.code === "primary_up" &&
     group.proposal === null &&
-    readiness !== undefined &&
     readiness.state !== "pending" &&
     !readiness.obstacles.some(({ code }) => COUNTDOWNS.includes(code))
   );

@@ -117,7 +117,6 @@ export function writeRequest(request: AdminRequest): { method: CoreMethodName; w
 export function methodFor(request: AdminRequest): CoreMethodName {
   const { kind } = request;
   assert(kind !== "config_apply" && kind !== "config_adopt", "only witnesses make this request");
-  // An older witness would ignore a new field of Hold, and the hold would never end.
   if (kind === "hold") return request.forMs === undefined ? "Hold" : "HoldFor";
   return METHOD_BY_KIND[kind];
 }

@@ -65,7 +65,7 @@ export interface ConfigProposal extends Author {
   readonly baseVersion: number | null;
   /** Apply it even if the trial finds failures. Anything that a witness forbids is still refused. */
   readonly despiteTrial: boolean;
-  /** Apply it even if an effect `interrupts`. Absent, as from older clients: it is applied, with a warning. */
+  /** Apply it even if an effect `interrupts`. Absent: it is applied, with a warning. */
   readonly allowInterruption?: boolean;
 }
 
@@ -119,7 +119,7 @@ export interface ConfigTrial {
   readonly silent: readonly string[];
   /** Settings that take effect only when a witness restarts. */
   readonly needsRestart: readonly string[];
-  /** Interruptions first. Absent: it was refused before that was worked out, or the witness runs an older release. */
+  /** Interruptions first. Absent: it was refused before that was worked out. */
   readonly effects?: readonly ServiceEffect[];
   /** Why it would be refused; null: it would be applied. */
   readonly refusal: { readonly code: RefusalCode; readonly message: string } | null;

@@ -312,7 +312,7 @@ export const groupReport: MessageCodec<GroupReport> = message<GroupReport>({
   sites: list(siteVerdict),
   fence: openEnum(["none", "exec", "agent"], "FENCE"),
   standing,
-  readiness: optional(readiness),
+  readiness,
   together: missingIfEmpty(list(string)),
   failsafe: optional(failsafeStatus),
   clients: optional(clientStatus),

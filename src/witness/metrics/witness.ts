@@ -219,15 +219,15 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       : [{ labels: { group: id, plan: plan.kind, step: step.step }, value: 1 }];
   });
   const states = samplesOf(groups, ({ group: { id }, readiness }) =>
-    oneOf(READINESS_STATES, readiness?.state ?? "pending", "state", { group: id }),
+    oneOf(READINESS_STATES, readiness.state, "state", { group: id }),
   );
   const obstacles = groups.flatMap(({ group: { id }, readiness }) =>
-    readiness?.state === "not_ready"
+    readiness.state === "not_ready"
       ? [{ labels: { group: id, code: readiness.obstacles[0]?.code ?? "" }, value: 1 }]
       : [],
   );
   const outages = groups.flatMap(({ group: { id }, readiness }) =>
-    readiness?.outage == null ? [] : [{ labels: { group: id }, value: readiness.outage.serviceMs / 1000 }],
+    readiness.outage === null ? [] : [{ labels: { group: id }, value: readiness.outage.serviceMs / 1000 }],
   );
   const failsafes = samplesOf(groups, ({ group: { id }, failsafe }) =>
     failsafe === undefined ? [] : oneOf(FAILSAFE_STATES, failsafe.state, "state", { group: id }),
@@ -278,8 +278,7 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       "group_preflight_warnings",
       "Faults that would not stop a failover, such as a wrong key at one witness.",
       each(
-        ({ readiness }) =>
-          readiness?.warnings.filter(({ code }) => code !== "failsafe_unavailable").length ?? 0,
+        ({ readiness }) => readiness.warnings.filter(({ code }) => code !== "failsafe_unavailable").length,
       ),
     ),
     gauge(

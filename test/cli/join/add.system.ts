@@ -8,10 +8,8 @@ import { parse } from "yaml";
 import { settingsOf } from "../../../src/cli/config/documents.js";
 import { witnessesOutOfReach } from "../../../src/cli/config/verify-probe.js";
 import type { AgentOffer } from "../../../src/cli/join/messages.js";
-import { AdminClient } from "../../../src/client/admin-client.js";
 import { epoch } from "../../../src/core/base/ids.js";
 import { findGroup } from "../../../src/core/model/config.js";
-import { CRASH_VERSION } from "../../../src/core/model/log/log-version.js";
 import { call, run } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";
 
@@ -104,19 +102,6 @@ test("an interrupted add leaves an observed group that cannot be enabled, and co
   const again = await offered("127.0.0.50/8");
   assert.deepEqual(again.offer.groups[0]?.managed, { ...managed, units: [] });
   assert.equal(await shown(), text);
-});
-
-test("a cluster that is not fully upgraded gets a database without `confirmCrash`", async (t) => {
-  const { ask, shown, offered, client } = await cluster(t);
-  succeeded(await ask("config", "adopt"));
-  const members = await client.members();
-  t.mock.method(AdminClient.prototype, "members", async () => ({
-    ...members,
-    logVersion: CRASH_VERSION - 1,
-  }));
-  const port = await listen(t, [A], (socket) => socket.once("data", () => socket.end("N")));
-  await offered(answers(port, "--name db --loss none"));
-  assert.deepEqual(parse(await shown()).groups.db.data, { loss: "none" });
 });
 
 test("a database is added without its standby, and only with --loss", async (t) => {

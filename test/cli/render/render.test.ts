@@ -35,6 +35,14 @@ function withGroup(group: Partial<GroupReport["group"]>, report: Partial<GroupRe
   return { ...STATUS, groups: [{ ...GROUP, ...report, group: { ...GROUP.group, ...group } }] };
 }
 
+const NO_STANDBY: GroupReport["readiness"] = {
+  ...GROUP.readiness,
+  state: "not_ready",
+  to: null,
+  outage: null,
+  obstacles: [{ code: "no_candidate", message: "paris is down", witnesses: [] }],
+};
+
 describe("status", () => {
   it("does not say that observing changes nothing while a gate is shut", () => {
     const observed = withGroup(
@@ -64,10 +72,10 @@ describe("status", () => {
 
   it("shows on one screen who is primary, why, how the switch went, and what each witness sees", () => {
     assert.equal(
-      renderStatus(STATUS, PLAIN),
+      renderStatus(withGroup({}, { readiness: NO_STANDBY }), PLAIN),
       `shop failed over to lyon. No standby until paris returns.
 primary   shop: lyon
-failover  shop: impossible, paris is down
+failover  shop: NOT READY [no_candidate]
 warning   shop: no site could take over: paris is down (and 1 more)
 
 cluster acme   leader w2   term 7   answered by w1 (follower, heard from the leader 180 ms ago)   log 4711   config 3
@@ -75,6 +83,7 @@ cluster acme   leader w2   term 7   answered by w1 (follower, heard from the lea
 
 GROUP shop   primary lyon   epoch 5   automatic   unfenced
   why   stay: lyon is primary and up for 2 of 3 witnesses [primary_up]
+  NOT READY: paris is down [no_candidate]
   plan  failover paris → lyon, epoch 5: done in 1.4 s, 38 s ago
         because paris is down: db is down for 2 of 3 witnesses
         precheck 10 ms · drain skipped · fence skipped · promote 310 ms · route 45 ms · verify 1.0 s (observed) · announce 5 ms
@@ -340,11 +349,14 @@ describe("warnings", () => {
 describe("explain", () => {
   it("says why, what each witness sees with its evidence, what would have to change, and what happened", () => {
     assert.equal(
-      renderExplanation(EXPLANATION, STATUS, PLAIN),
+      renderExplanation({ ...EXPLANATION, report: { ...GROUP, readiness: NO_STANDBY } }, STATUS, PLAIN),
       `Group shop   primary lyon   epoch 5   automatic   unfenced   as of log 4711
 
 Why it stays
   lyon is primary and up for 2 of 3 witnesses [primary_up]
+
+If the primary failed now
+  NOT READY: paris is down [no_candidate]
 
 The last plan
   failover paris → lyon, epoch 5: done in 1.4 s, 38 s ago

@@ -201,27 +201,24 @@ test("a stray agent is described without the command that is being run", () => {
 
 // The policy's sentences
 
-test("an observed group's sentences agree with their fields, and name no primary", () => {
+test("an observed group has its facts in fields, and its sentence names no primary", () => {
   const { report, fail } = simulated({}, "observe");
-  const { site, ...obstacle } = report().readiness?.obstacles[1] ?? assert.fail();
-  assert.deepEqual([site, legacy.assumedSite(obstacle)], [A, A]);
-  assert.equal(legacy.withheldMove(report().standing), undefined);
-  const { withheld, ...older } = fail(WEB_A).standing;
+  assert.equal(report().readiness.obstacles[1]?.site, A);
+  assert.equal(report().standing.withheld, undefined);
+  const { withheld, message } = fail(WEB_A).standing;
   assert.deepEqual(withheld, { to: B, needsFitData: false });
-  assert.deepEqual(legacy.withheldMove(older), withheld);
-  assert.doesNotMatch(older.message, /primary/);
+  assert.doesNotMatch(message, /primary/);
 });
 
 test("a withheld move of a database depends on its data", async (context) => {
   const { world, report } = await cluster(context, WITH_DATA, true);
   world.outside.set("shop/a/web", "refused");
   world.run(4000);
-  const { withheld, ...older } = report().standing;
+  const { withheld } = report().standing;
   assert.deepEqual(withheld, { to: "b", needsFitData: true });
-  assert.deepEqual(legacy.withheldMove(older), withheld);
 });
 
-test("what a plan waits for is never taken from the operator's reason", async (context) => {
+test("what a plan waits for is in fields", async (context) => {
   const { world, report } = await cluster(context, {
     groups: 2,
     together: "chain",
@@ -240,9 +237,7 @@ test("what a plan waits for is never taken from the operator's reason", async (c
   let [hasAwaited, wasBlocked] = [false, false];
   for (let ms = 0; ms < 10_000 && !(hasAwaited && wasBlocked); ms += 5) {
     world.run(5);
-    const { standing } = report();
-    const { awaited, blockedBy, ...older } = standing;
-    for (const one of [standing, older]) assert.deepEqual(legacy.planWaits(one), { awaited, blockedBy });
+    const { awaited, blockedBy } = report().standing;
     hasAwaited ||= awaited !== undefined;
     wasBlocked ||= blockedBy !== undefined;
   }

@@ -291,7 +291,7 @@ test("a session ends with its logout, and with its token", async (t) => {
 });
 
 test("the cookie is of no use to another service that receives it", async (t) => {
-  const { token, send, logIn, read } = await startWithToken(t);
+  const { token, logIn, read } = await startWithToken(t);
   const page = await logIn({ "pointsman-key": "of-the-page" });
   const { cookie } = page;
   assert.ok(!cookie.includes(token));
@@ -299,8 +299,6 @@ test("the cookie is of no use to another service that receives it", async (t) =>
     [await read(page), await read({ cookie }), await read({ cookie, "pointsman-key": "x" })],
     [200, 401, 401],
   );
-  const old = await send("GET state", { cookie: `__Secure-pointsman=${token}` });
-  assert.match(`${old.statusCode} ${old.headers["set-cookie"]}`, /^401 __Secure-pointsman=; Max-Age=0/);
 });
 
 test("without a login, only known host names are answered", async (t) => {

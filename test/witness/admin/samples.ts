@@ -219,6 +219,14 @@ export const GROUP: GroupReport = {
     evidence: ["w1: all targets of lyon are up", "w2: all targets of lyon are up"],
     noteworthy: false,
   },
+  readiness: {
+    state: "ready",
+    to: PARIS,
+    needsApproval: false,
+    outage: { serviceMs: 3000, siteMs: 4000, switchMs: 1400, measuredMoves: 1, cacheMs: 0 },
+    obstacles: [],
+    warnings: [],
+  },
 };
 
 function member(witness: WitnessId, node: number, change: Partial<Member> = {}): Member {

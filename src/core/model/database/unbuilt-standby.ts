@@ -25,7 +25,7 @@ export function isAwaitedCopy({ code, site }: Obstacle): boolean {
 
 /** Whether the site's database waits for `enable`, or is being rebuilt. */
 export function isUnbuilt({ readiness, data }: GroupReport, site: string): boolean {
-  if (readiness?.obstacles.some((one) => isAwaitedCopy(one) && one.site === site)) return true;
+  if (readiness.obstacles.some((one) => isAwaitedCopy(one) && one.site === site)) return true;
   const { facts, ageMs } = data?.sites.find((one) => one.site === site) ?? {};
   return facts?.progress !== undefined && (ageMs ?? 0) <= (data?.staleAfterMs ?? 0);
 }

@@ -13,8 +13,7 @@ import { isNotUp, type SiteVerdict, type TargetVerdict } from "../observation.js
 import type { GroupState } from "../state.js";
 import { STEP_RETRIED } from "../step.js";
 import { type Condition, Conditions, type PassedSite } from "./condition.js";
-import { assumedSite, isMisdirected } from "./legacy-text.js";
-import { type Obstacle, PRIMARY_UNKNOWN } from "./readiness.js";
+import { isMisdirected, type Obstacle, PRIMARY_UNKNOWN } from "./readiness.js";
 
 /** A switch that runs longer than this is probably stuck. Unit: ms. */
 const SWITCH_LONG_MS = 300_000;
@@ -48,8 +47,7 @@ export function diagnose(report: GroupReport, nowMs: number | null = null): Cond
   const { id, gaps } = report.group;
   if (gaps?.recent !== undefined)
     found.add("recent_gaps", gaps.recent, { remedy: `pointsman history ${id}` });
-  for (const one of report.readiness?.obstacles ?? [])
-    if (isCriticalFault(one)) found.add("agent_fault", one);
+  for (const one of report.readiness.obstacles) if (isCriticalFault(one)) found.add("agent_fault", one);
   const observed = observedSite(report);
   if (observed !== null) addObserved(found, report, observed);
   else {
@@ -112,7 +110,7 @@ function addObserved(found: Conditions, report: GroupReport, site: string): void
   const verdict = sites.find((one) => one.site === site)?.verdict;
   if (verdict === "down") return found.add("serving_down", { site });
   if (verdict !== "up") found.add("serving_unknown", { site });
-  if (readiness?.to === null && !readiness.obstacles.some(isAwaitedCopy)) found.add("no_standby", null);
+  if (readiness.to === null && !readiness.obstacles.some(isAwaitedCopy)) found.add("no_standby", null);
   if (standing.noteworthy) found.add("policy_note", standing);
 }
 
@@ -128,8 +126,8 @@ function addPrimary(found: Conditions, report: GroupReport): void {
   else if (site === null) found.add("no_primary", null, unlessMoving);
   else if (verdict === "down") found.add("primary_down", { site }, unlessExpected);
   else if (verdict !== "up") {
-    const first = readiness?.obstacles.find(isOrdinary);
-    const hasLasted = readiness?.state === "not_ready" && first?.code === PRIMARY_UNKNOWN;
+    const first = readiness.obstacles.find(isOrdinary);
+    const hasLasted = readiness.state === "not_ready" && first?.code === PRIMARY_UNKNOWN;
     found.add("primary_unknown", { site }, hasLasted ? { severity: "critical" } : {});
   }
   if (failsafe?.state === "in_use") found.add("failsafe_in_use", failsafe);
@@ -153,13 +151,13 @@ function addSwitch(found: Conditions, { group, standing }: GroupReport, nowMs: n
 
 function addStandbys(found: Conditions, report: GroupReport): void {
   const { id, failedSites } = report.group;
-  const { passed } = successorOf(report);
+  const passed = passedSites(report);
   const hasNone = primaryOf(report) !== null && passed.length > 0;
   if (hasNone) found.add("no_successor", passed);
   if (failedSites.length > 0)
     found.add("sites_failed", failedSites, { remedy: `pointsman resume ${id}`, ...(hasNone && NOTICE) });
   const site = report.data?.sites.find(({ facts }) => facts?.diverged?.isWaiting)?.site;
-  if (report.readiness?.warnings.some(({ code }) => code === REJOIN_WAITS))
+  if (report.readiness.warnings.some(({ code }) => code === REJOIN_WAITS))
     found.add("rejoin_waits", { site });
   // The agent has reported the fault to this witness, but it is not in the log yet.
   else if (site !== undefined) found.add("rejoin_waits", { site }, { severity: "info" });
@@ -167,7 +165,7 @@ function addStandbys(found: Conditions, report: GroupReport): void {
 
 /** Runs last, because the policy's note and most obstacles only repeat an alarm that has been found already. */
 function addReadiness(found: Conditions, { readiness, standing }: GroupReport): void {
-  const { state, obstacles = [], warnings = [] } = readiness ?? {};
+  const { state, obstacles, warnings } = readiness;
   const misdirected = [...obstacles, ...warnings].find(isMisdirected);
   if (misdirected !== undefined) found.add("misdirected", misdirected);
   if (standing.noteworthy && !found.hasAlarm) found.add("policy_note", standing);
@@ -198,24 +196,21 @@ export function primaryOf({ group: { ticket } }: GroupReport): string | null {
 
 /** The site that serves an observed group, or is assumed to; null if the group is enabled. */
 export function observedSite({ group, sites, readiness }: GroupReport): string | null {
-  const [first, second] = readiness?.obstacles ?? [];
+  const [first, second] = readiness.obstacles;
   // A hold replaces the group's mode, but not this obstacle.
   if (first?.code !== "observing") return null;
-  return group.observed?.site ?? (second && assumedSite(second)) ?? sites[0]?.site ?? "";
+  return group.observed?.site ?? second?.site ?? sites[0]?.site ?? "";
 }
 
-/** The site that would take over according to the verdicts, or else why each standby could not. */
-export function successorOf(report: GroupReport): {
-  readonly site: SiteVerdict | null;
-  readonly passed: readonly PassedSite[];
-} {
+/** Why each standby could not take over according to the verdicts; empty if one could. */
+function passedSites(report: GroupReport): readonly PassedSite[] {
   const passed: PassedSite[] = [];
   for (const site of report.sites.filter((one) => one.site !== primaryOf(report))) {
     const why = whyPassed(report, site);
-    if (why === null) return { site, passed: [] };
+    if (why === null) return [];
     passed.push({ site: site.site, why });
   }
-  return { site: null, passed };
+  return passed;
 }
 
 function whyPassed(report: GroupReport, { site, verdict, targets }: SiteVerdict): PassedSite["why"] | null {

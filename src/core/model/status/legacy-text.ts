@@ -1,23 +1,15 @@
 /**
- * The only file that may depend on the wording of Pointsman's own messages. Stored history and processes of older
- * releases supply a sentence and nothing else, so these patterns recover the facts from it, or shorten it for display.
+ * The only file that may depend on the wording of Pointsman's own messages. Stored history and some replies supply
+ * a sentence and nothing else, so these patterns recover the facts from it, or shorten it for display.
  *
  * New code puts its facts in fields beside the sentence. test/project/wording.test.ts enforces that, and
  * legacy-text.test.ts checks each pattern against the code that writes the sentence.
  */
-import type { PolicyStatus, WithheldMove } from "../admin.js";
 import type { Opinion } from "../observation.js";
 import type { AuditRecord, GroupState, Plan } from "../state.js";
-import type { Fault, Obstacle } from "./readiness.js";
+import type { Fault } from "./readiness.js";
 
-// Faults and obstacles
-
-/** Whether a managed name lacks the primary's records. Other foreign changes only block the next switch. */
-export function isMisdirected({ code, message, isMisdirected }: Fault | Obstacle): boolean {
-  if (isMisdirected === true || code === "names_differ") return true;
-  // A long list of records is truncated before the word "expected".
-  return code === "foreign_change" && /^\S+ has (?!\S+ records, ).*(, expected |\.\.\.$)/.test(message);
-}
+// Faults
 
 export function isNoVerdictOn(check: string, { code, message }: Fault): boolean {
   return code === "no_verdict" && message.startsWith(`${check} `);
@@ -26,11 +18,6 @@ export function isNoVerdictOn(check: string, { code, message }: Fault): boolean 
 /** The check that a `service_certificate` fault is about. */
 export function certificateTarget({ message }: Fault): string {
   return message.split(": ")[0] ?? "";
-}
-
-/** The site that is assumed to serve an observed group. */
-export function assumedSite({ site, message }: Obstacle): string | undefined {
-  return site ?? /^site (\S+) is assumed/.exec(message)?.[1];
 }
 
 /** Witnesses of every release must log one text for one fault, whatever time each had left. */
@@ -44,23 +31,6 @@ export const offersDiscard = (obstacle: string): boolean => obstacle.includes("-
 export const withoutStrayRemedy = (fault: string): string => fault.replace(/, so no other site.*/s, "");
 
 // The policy's sentences, which plans, proposals and notes store
-
-export function withheldMove({ withheld, message }: PolicyStatus): WithheldMove | undefined {
-  const [, to, ifFit] = /^would have failed over from \S+ to ([^\s,]+)( if its data)?/.exec(message) ?? [];
-  return withheld ?? (to === undefined ? undefined : { to, needsFitData: ifFit !== undefined });
-}
-
-export function planWaits({
-  awaited,
-  blockedBy,
-  message,
-}: PolicyStatus): Record<"awaited" | "blockedBy", string | undefined> {
-  return {
-    awaited: awaited ?? /^[^;]*, when ([^;]*); begun /.exec(message)?.[1],
-    // An operator's reason may say anything, and is followed by their name.
-    blockedBy: blockedBy ?? /\. It is waiting: (?!.* \(asked for by )(.*)/.exec(message)?.[1],
-  };
-}
 
 /** Removes the failing checks with their witnesses, and the plain reason for a failover. */
 export function withoutEvidence(sentence: string): string {

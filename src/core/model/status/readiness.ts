@@ -220,13 +220,18 @@ export interface Obstacle {
   readonly message: string;
   /** The witnesses that found the obstacle; empty: it follows from the replicated state. */
   readonly witnesses: readonly WitnessId[];
-  /** See `Fault`. An older witness omits it. */
+  /** See `Fault`. */
   readonly isMisdirected?: boolean;
   /**
    * With `initial_unclear`: the site that is assumed to serve. With `observing`: a standby that `enable` will build.
-   * With `login_missing` and `not_listening`: the site that would refuse clients. An older witness omits it.
+   * With `login_missing` and `not_listening`: the site that would refuse clients.
    */
   readonly site?: string;
+}
+
+/** Whether a managed name lacks the primary's records. Other foreign changes only block the next switch. */
+export function isMisdirected(found: Fault | Obstacle): boolean {
+  return found.isMisdirected === true || found.code === "names_differ";
 }
 
 /** How long clients would typically be without service. Unit: ms. */
@@ -243,7 +248,7 @@ export interface Outage {
   readonly cacheMs: number;
   /**
    * The worst case: the leader is lost too, and everything takes its whole timeout, but no step is retried. Absent with
-   * `failsafe: always`, where a lost site waits for a person, and from an older witness.
+   * `failsafe: always`, where a lost site waits for a person.
    */
   readonly worstMs?: number;
 }

@@ -1,8 +1,8 @@
 /**
  * Which groups a status includes, and how much of each.
  *
- * The witness applies the filter, so that it computes only the requested parts. A witness of an older release ignores
- * the filter, and the command then applies the same functions to the whole answer.
+ * The witness applies the filter, so that it computes only the requested parts. The command applies it only to a
+ * whole status that it has already.
  */
 
 import { atOnce, mapEach, type Work } from "../../base/work.js";
@@ -110,13 +110,11 @@ function briefReport(report: GroupReport): GroupReport {
     ...(failsafe && { failsafe }),
     ...(clients && { clients: withoutMeasurement(clients) }),
     ...(ownProbes && { ownProbes }),
-    ...(readiness && {
-      readiness: {
-        ...readiness,
-        obstacles: readiness.obstacles.filter(isKept),
-        warnings: readiness.warnings.filter(isKept),
-      },
-    }),
+    readiness: {
+      ...readiness,
+      obstacles: readiness.obstacles.filter(isKept),
+      warnings: readiness.warnings.filter(isKept),
+    },
   };
 }
 

@@ -2,7 +2,7 @@
 import type { Epoch, SiteId } from "../../base/ids.js";
 import { lookup } from "../../model/group.js";
 import type { GroupState } from "../../model/state.js";
-import { isMisdirected } from "../../model/status/legacy-text.js";
+import { isMisdirected } from "../../model/status/readiness.js";
 import type { PrimaryDiscovery } from "../views/discovery.js";
 import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
