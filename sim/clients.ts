@@ -11,7 +11,6 @@ import type { Invitation } from "../src/core/model/access.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
 import { isSafeToRetry } from "../src/core/model/code.js";
 import type { WitnessConfig } from "../src/core/model/config.js";
-import { HOLD_TIMES_VERSION, logVersionOf } from "../src/core/model/log/log-version.js";
 import { type ConfigEdit, configWriteOf } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import type { Process, World } from "./world.js";
@@ -96,14 +95,6 @@ export class Clients {
   ask(wish: ClientRequest): void {
     const process = this.#world.process(wish.at);
     if (process.witness === null && !wish.patient) return;
-    // The first release has no such call.
-    if (["grant", "revoke", "primary off"].includes(wish.wish) && process.release.logVersion === 0) return;
-    if (wish.wish === "invite" && process.release.logVersion < 11) return;
-    if (wish.holdMs !== undefined) {
-      // A patient client would wait forever for a member that is never upgraded.
-      const version = wish.patient ? logVersionOf(process.witness?.state ?? {}) : process.release.logVersion;
-      if (version < HOLD_TIMES_VERSION) return;
-    }
     const name = `client-${String(this.asked.length).padStart(5, "0")}`;
     const session = wish.patient ? { session: { id: `session-of-${name}`, sequence: 1 } } : {};
     const request =
@@ -142,8 +133,7 @@ export class Clients {
     named: object,
   ): AdminRequest | null {
     const state = witness?.state;
-    // A patient client would wait forever for a member that is never upgraded.
-    if (state?.config == null || logVersionOf(state) < 5) return null;
+    if (state?.config == null) return null;
     const write = configWriteOf(
       { ...state, config: state.config },
       { edit, group, site },

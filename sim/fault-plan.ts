@@ -22,8 +22,6 @@ export interface Plan {
   readonly diskMs: readonly [number, number];
   /** Peer messages and disk completions wait up to this long and are processed together; absent: one by one. */
   readonly turnMs?: number;
-  /** Every witness begins with the first release; absent: with this one. */
-  readonly firstRelease?: boolean;
   /** Faults happen in this time; then comes the ending. */
   readonly stormMs: number;
   /** Sorted by time. */

@@ -8,7 +8,7 @@
 import { siteId } from "../src/core/base/ids.js";
 import { PRIMARY_SILENT } from "../src/core/model/agents/failsafe.js";
 import { agentTarget, SERVICES_RETRY_MS } from "../src/core/model/agents/lease.js";
-import { LOG_VERSION, logVersionOf } from "../src/core/model/log/log-version.js";
+import { logVersionOf } from "../src/core/model/log/log-version.js";
 import type { GroupState, State } from "../src/core/model/state.js";
 import { setOf } from "../src/core/model/together.js";
 import type { Effect } from "../src/core/witness/contract.js";
@@ -18,7 +18,6 @@ import { demand, type Scene } from "./demand.js";
 import { playDetection } from "./detection-rounds.js";
 import { FIRST_GROUPS } from "./document.js";
 import type { Ending } from "./fault-plan.js";
-import { isFirstRelease } from "./releases.js";
 import { playTogether } from "./together-rounds.js";
 import { Violation } from "./violation.js";
 import { contentOf, NAMES } from "./world/outside.js";
@@ -120,7 +119,9 @@ function heal(
     world.run(2 * SERVICES_RETRY_MS);
   if (replaced.length === 0 && isWhole(world))
     demand(world, "S9 UpgradeEnds", UPGRADED_WITHIN_MS, "the log has the version that all can read", () =>
-      world.processes.every(({ witness }) => witness !== null && logVersionOf(witness.state) === LOG_VERSION),
+      world.processes.every(
+        ({ witness }) => witness !== null && logVersionOf(witness.state) >= readByAll(world),
+      ),
     );
   const isTogether = setOf(world.options.config, FIRST_GROUPS[0] ?? "").length > 0;
   if (isTogether) {
@@ -339,13 +340,8 @@ function* makeUnevaluable(
  * Every witness runs this release on its original disk, and every link between them is healthy.
  */
 function isWhole({ network, options, processes }: World): boolean {
-  const isWell = ({ witness, paused, stuck, release, disk, disksLost }: Process): boolean =>
-    witness !== null &&
-    !paused &&
-    stuck === null &&
-    !isFirstRelease(release) &&
-    disk.isSound &&
-    disksLost === 0;
+  const isWell = ({ witness, paused, stuck, disk, disksLost }: Process): boolean =>
+    witness !== null && !paused && stuck === null && disk.isSound && disksLost === 0;
   return (
     processes.length === options.config.witnesses.length &&
     processes.every(
@@ -479,4 +475,8 @@ function starve({ world, clients, play }: Scene, { alive }: Extract<Ending, { ki
       "S4 NothingWithoutMajority",
       `${alive} alone went from ${applied} to ${appliedNow()}`,
     );
+}
+
+function readByAll({ processes }: World): number {
+  return Math.min(...processes.map(({ release }) => release.logVersion));
 }

@@ -7,8 +7,6 @@
  *   --hostile                 only faults caused by services, name servers, unauthenticated connections and clients
  *   --data                    every plan has a database
  *   --year                    every plan is an operator's year; prints how many drew each act, and carried it out
- *   --released DIR            a built checkout of the first release, for the witnesses that run it; otherwise this
- *                             code emulates it
  *   --twice                   each plan twice: the traces must be equal
  *   --workers W               threads; default: one per core
  *   --seed N                  one run, shown in a few lines
@@ -27,7 +25,6 @@ import { readOptions } from "./command-line.js";
 import { COVERAGE_MARKS } from "./coverage.js";
 import { parsePlan, planText } from "./fault-plan.js";
 import { drawPlanOf } from "./random-plan.js";
-import { useReleased } from "./releases.js";
 import { runSimulation } from "./run.js";
 import { ACT_KINDS } from "./year/acts.js";
 
@@ -43,7 +40,6 @@ const values = readOptions(import.meta.url, {
   hostile: { type: "boolean", default: false },
   data: { type: "boolean", default: false },
   year: { type: "boolean", default: false },
-  released: { type: "string" },
   twice: { type: "boolean", default: false },
   seed: { type: "string" },
   replay: { type: "string" },
@@ -91,8 +87,7 @@ async function sweep(orders: readonly Batch[]): Promise<BatchReport[]> {
   const startedAt = performance.now();
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
-      const workerData = values.released ?? null;
-      const worker = new Worker(new URL("./worker.js", import.meta.url), { workerData });
+      const worker = new Worker(new URL("./worker.js", import.meta.url));
       const next = (): void => {
         const order = performance.now() - startedAt < limitMs ? waiting.shift() : undefined;
         if (order !== undefined) return worker.postMessage(order);
@@ -186,7 +181,6 @@ function one(what: Parameters<typeof runSimulation>[0]): number {
   return violation === null && again === hash ? 0 : 1;
 }
 
-if (values.released !== undefined) await useReleased(values.released);
 process.exitCode =
   values.replay !== undefined
     ? one({ plan: parsePlan(readFileSync(values.replay, "utf8")) })

@@ -39,20 +39,20 @@ export function drawPlanOf(
 
 /**
  * Small clusters of every kind get receivers and a long outage, and most of them a client check, which usually passes
- * through a shut gate. The first release had none of this.
+ * through a shut gate.
  */
 function withClients(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "clients");
-  if (plan.firstRelease === true || plan.cluster.groups > 3) return plan;
+  if (plan.cluster.groups > 3) return plan;
   if (!dice.chance(plan.cluster.agents ? 0.5 : 0.1)) return plan;
   const check = dice.chance(0.7) && { client: true, allowsWitnesses: dice.chance(0.8) };
   return { ...plan, cluster: { ...plan.cluster, notify: true, ...check }, longOutage: true };
 }
 
-/** Half of the clusters with agents drain requests. No release can read that setting. */
+/** Half of the clusters with agents drain requests. */
 function withRequests(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "requests");
-  if (!plan.cluster.agents || plan.firstRelease === true || !dice.chance(0.5)) return plan;
+  if (!plan.cluster.agents || !dice.chance(0.5)) return plan;
   return { ...plan, cluster: { ...plan.cluster, requests: dice.pick(["only", "with_hooks"] as const) } };
 }
 
@@ -75,7 +75,7 @@ function withData(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "data");
   const { agents, groups, anyAgent, cold } = plan.cluster;
   const { kind } = plan.ending;
-  if (!agents || groups > 3 || cold || plan.firstRelease || hasOnlyOutsiderFaults(plan)) return plan;
+  if (!agents || groups > 3 || cold || hasOnlyOutsiderFaults(plan)) return plan;
   if (kind === "readiness" || kind === "none" || !dice.chance(0.3)) return plan;
   // Sites that elect their own leader cannot keep `loss: none`.
   const losses = LOSSES.filter((loss) => !anyAgent || loss !== null);
@@ -168,7 +168,7 @@ function longAilments(
 /** In some small clusters a service runs only at the primary. A cause that hits it everywhere cannot be seen then. */
 function withColdStandbys(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "cold standbys");
-  if (plan.firstRelease === true || plan.cluster.groups > 3 || !dice.chance(0.1)) return plan;
+  if (plan.cluster.groups > 3 || !dice.chance(0.1)) return plan;
   // These plans demand quick switches, but a hostile service delays its own `verify`.
   if (hasOnlyOutsiderFaults(plan)) return plan;
   const ending = plan.ending.kind === "heal" ? { ...plan.ending, sharedCause: false } : plan.ending;
@@ -210,14 +210,10 @@ function drawTogetherPlan(seed: number): Plan {
   return { ...plan, cluster, stormMs, faults, loss: isCalm ? 0 : plan.loss };
 }
 
-/**
- * Some failbacks have a window, some sites need only one of their agents, and some checks have `confirm`. The first
- * release supported none of these.
- */
+/** Some failbacks have a window, some sites need only one of their agents, and some checks have `confirm`. */
 function withOptions(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "options");
-  const { cluster, firstRelease } = plan;
-  if (firstRelease === true) return plan;
+  const { cluster } = plan;
   const window = dice.chance(0.3) && cluster.failbackMs !== null ? { window: true } : {};
   const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
   const confirm = dice.chance(0.08) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
@@ -240,7 +236,7 @@ function withFailsafe(plan: Plan): Plan {
   const options = { ...(failsafe !== null && { failsafe }), ...(dice.chance(0.25) && { powerOff: true }) };
   const cluster = {
     ...plan.cluster,
-    ...(plan.firstRelease !== true && options),
+    ...options,
     ...(dice.chance(0.15) && { relayedOnly: true }),
   };
   const targets = faultTargetsOf(cluster, dice);
@@ -259,19 +255,15 @@ function withFailsafe(plan: Plan): Plan {
   const more = Array.from({ length: dice.spread(3, 30) }, () => drawFault(dice, targets, kinds, stormMs));
   if (dice.chance(0.5))
     more.push({ kind: "power_cut", atMs: dice.between(3000, 8000), forMs: dice.between(4000, 12_000) });
-  // The agents of a cluster on the first release are old too, and are upgraded one by one.
-  const older = (plan.firstRelease === true ? targets.agents : []).map(
-    (agent): Fault => ({ kind: "agent_older", atMs: 0, forMs: dice.between(500, stormMs), agent }),
-  );
-  const kept = plan.firstRelease !== true && dice.chance(0.4) ? plan.faults.slice(0, 2) : plan.faults;
-  return { ...plan, cluster, stormMs, faults: [...older, ...kept, ...more].sort((a, b) => a.atMs - b.atMs) };
+  const kept = dice.chance(0.4) ? plan.faults.slice(0, 2) : plan.faults;
+  return { ...plan, cluster, stormMs, faults: [...kept, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** Many small clusters with agents have services, which no older release supports. */
+/** Many small clusters with agents have services. */
 function withServices(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "services");
   const { agents, groups, anyAgent } = plan.cluster;
-  if (!agents || groups > 3 || anyAgent || plan.firstRelease || !dice.chance(0.45)) return plan;
+  if (!agents || groups > 3 || anyAgent || !dice.chance(0.45)) return plan;
   const cluster = { ...plan.cluster, stopMs: dice.pick(STOPS_MS) };
   const targets = faultTargetsOf(cluster, dice);
   const isTakeover = plan.ending.kind === "takeover";
@@ -287,8 +279,7 @@ function withServices(plan: Plan): Plan {
   const changes = draw(mayRemove || (!isTakeover && dice.chance(0.4)) ? dice.between(3, 10) : 0, "apply").map(
     (fault) => ({ ...fault, edit: mayRemove && dice.chance(0.4) ? "no stop" : "stop" }) as Fault,
   );
-  const kept = plan.faults.filter(({ kind }) => kind !== "agent_older");
-  const faults = [...kept, ...more, ...changes].sort((a, b) => a.atMs - b.atMs);
+  const faults = [...plan.faults, ...more, ...changes].sort((a, b) => a.atMs - b.atMs);
   const isRestore = isTakeover && dice.chance(0.5);
   const ending: Ending = mayRemove ? { kind: "none" } : isRestore ? { kind: "restore" } : plan.ending;
   return { ...plan, cluster, stormMs, faults, ending };
@@ -373,7 +364,7 @@ function drawLivePlan(seed: number): Plan {
   const plan = withFailsafe({ ...mixed, cluster: { ...mixed.cluster, agents: mixed.cluster.agents || 1 } });
   return {
     ...plan,
-    faults: plan.faults.filter(({ kind }) => !LASTING_KINDS.includes(kind) && kind !== "agent_older"),
+    faults: plan.faults.filter(({ kind }) => !LASTING_KINDS.includes(kind)),
     served: dice.pick(faultTargetsOf(plan.cluster, dice).sites),
     ending: { kind: "enable", from: dice.pick(["observe", "unfenced"] as const) },
   };
@@ -460,9 +451,9 @@ function drawBreak(dice: Dice, targets: FaultTargets, standing: readonly FaultKi
   return { atMs: 0, kind, target: dice.pick(targets.targets), state: "refused", ...seenBy };
 }
 
-/** Some clusters notify receivers. The first release could not. */
+/** Some clusters notify receivers. */
 function withReceivers(plan: Plan): Plan {
-  if (plan.firstRelease === true || !new Dice(plan.seed, "notify").chance(0.25)) return plan;
+  if (!new Dice(plan.seed, "notify").chance(0.25)) return plan;
   const client = plan.cluster.groups <= 3 && new Dice(plan.seed, "client check").chance(0.4);
   return { ...plan, cluster: { ...plan.cluster, notify: true, ...(client && { client }) } };
 }
@@ -475,11 +466,10 @@ const LARGE = [
 
 /**
  * Some configurations have many groups, and many small ones get the behaviour of large ones: views are sent in parts,
- * and switches queue at the name server. The first release supported none of this.
+ * and switches queue at the name server.
  */
 function withManyGroups(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "many groups");
-  if (plan.firstRelease === true) return plan;
   const [least, most] = LARGE.find(({ oneOf }) => dice.chance(1 / oneOf))?.groups ?? [0, 0];
   const groups = dice.chance(0.5) ? most : dice.between(least, most);
   if (groups === 0) {
@@ -535,14 +525,14 @@ function withAccess(plan: Plan): Plan {
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** Some clusters take over names that were already set by hand. The first release did not check for that. */
+/** Some clusters take over names that were already set by hand. */
 function withServed(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "served");
-  if (plan.firstRelease === true || !dice.chance(0.4)) return plan;
+  if (!dice.chance(0.4)) return plan;
   return { ...plan, served: dice.pick(documentOf(plan.cluster).sites).id };
 }
 
-/** Some clusters start on the first release, and are upgraded during all the other faults. */
+/** Some clusters are upgraded during all the other faults. */
 function withReleases(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "releases");
   if (!dice.chance(0.15)) return plan;
@@ -554,19 +544,13 @@ function withReleases(plan: Plan): Plan {
     ...Array.from({ length: dice.between(2, 6) }, () => drawFault(dice, targets, kinds, plan.stormMs)),
   ];
   const faults = [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs);
-  const { ending } = plan;
-  // The first release treats a host that admits no traffic as healthy, and moves to a site that has just died.
-  const played = ending.kind === "heal" ? { ...ending, slowGates: false, sharedCause: false } : ending;
-  return { ...plan, firstRelease: true, faults, ending: played };
+  return { ...plan, faults };
 }
 
-/**
- * In some clusters single witnesses lack a prerequisite for switching, as does the leader at the end. The first release
- * gave up in that case.
- */
+/** In some clusters single witnesses lack a prerequisite for switching, as does the leader at the end. */
 function withLackedMeans(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "means");
-  if (plan.firstRelease === true || !dice.chance(0.3)) return plan;
+  if (!dice.chance(0.3)) return plan;
   const targets = faultTargetsOf(plan.cluster, dice);
   const count = dice.between(1, 4);
   const more = Array.from({ length: count }, () => drawFault(dice, targets, ["means"], plan.stormMs));

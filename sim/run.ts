@@ -3,7 +3,6 @@
  */
 
 import { siteId } from "../src/core/base/ids.js";
-import { THIS_RELEASE } from "../src/core/model/log/log-version.js";
 import { watchAccess } from "./checks/access.js";
 import { watchAlarms } from "./checks/alarms.js";
 import { checkAnswers } from "./checks/answers.js";
@@ -75,7 +74,6 @@ import { checkLiveness } from "./liveness.js";
 import { playLongOutage } from "./outage-rounds.js";
 import { drawPlan } from "./random-plan.js";
 import { playReadiness } from "./readiness-rounds.js";
-import { FIRST_RELEASE } from "./releases.js";
 import { playRestore } from "./restore-rounds.js";
 import { inSandbox } from "./sandbox.js";
 import { TakeoverRounds } from "./takeover-rounds.js";
@@ -171,24 +169,14 @@ function run(plan: Plan, options: RunOptions): SimResult {
   };
 }
 
-function worldOf({
-  cluster,
-  seed,
-  loss,
-  delayMs,
-  diskMs,
-  turnMs = 0,
-  firstRelease = false,
-  ending,
-}: Plan): World {
+function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, ending }: Plan): World {
   const limits = cluster.smallLogs ? { limits: { snapshotBytes: 6000, keepEntries: 3 } } : {};
-  const release = firstRelease ? FIRST_RELEASE : THIS_RELEASE;
   const parts = cluster.smallParts === true ? { smallView: 1 } : {};
   const whole = documentOf(cluster);
   const from =
     ending.kind === "enable" ? ending.from : ending.kind === "year" && ending.isObserved && "observe";
   const config = from ? beforeEnabling(whole, from) : whole;
-  return new World({ seed, config, loss, delayMs, diskMs, turnMs, release, ...limits, ...parts });
+  return new World({ seed, config, loss, delayMs, diskMs, turnMs, ...limits, ...parts });
 }
 
 /** A takeover breaks the one log that most checkers follow, so it has only those that hold across generations. */
@@ -308,7 +296,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchHolds(world, clients);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   const endOutsiders = hasOnlyOutsiderFaults(plan) ? watchHostileOutsiders(world, hosts) : null;
-  if (plan.firstRelease !== true) watchReadiness(world, storm);
+  watchReadiness(world, storm);
   storm.storm();
   endOutsiders?.();
   if (plan.ending.kind === "readiness")

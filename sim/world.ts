@@ -9,19 +9,17 @@
 import type { WitnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest } from "../src/core/model/admin.js";
 import { type ClusterConfig, isSingleProbe } from "../src/core/model/config.js";
-import { FAILSAFE_VERSION, type Release, THIS_RELEASE } from "../src/core/model/log/log-version.js";
+import { type Release, THIS_RELEASE } from "../src/core/model/log/log-version.js";
 import type { ServingSign } from "../src/core/model/observation.js";
 import type { State, StepKey } from "../src/core/model/state.js";
 import { isClientKey } from "../src/core/model/status/clients.js";
 import type { Effect, Input, StateSnapshot } from "../src/core/witness/contract.js";
-import type { Witness } from "../src/core/witness/witness.js";
+import { Witness } from "../src/core/witness/witness.js";
 import type { WitnessOptions } from "../src/core/witness/witness-context.js";
 import { checkSpecOf } from "../src/kinds/checks/specs.js";
 import { Dice } from "./dice.js";
 import { Digest } from "./digest.js";
 import { isWrongPort, WINDOW } from "./document.js";
-import { olderMessage } from "./hosts/older-agent.js";
-import { witnessOf } from "./releases.js";
 import { Agenda } from "./world/agenda.js";
 import { BeatSenders } from "./world/beat-senders.js";
 import { ClientPath } from "./world/client-path.js";
@@ -286,7 +284,7 @@ export class World {
     });
     process.clock.reboot(this.agenda.nowMs, process.dice.between(0, UPTIME_MS_MAX));
     process.tickedAtMs = this.agenda.nowMs;
-    process.witness = new (witnessOf(process.release))({
+    process.witness = new Witness({
       self: process.id,
       config,
       configHash: "hash",
@@ -658,10 +656,7 @@ export class World {
         from: process.id,
         disk: disk.id,
         logVersion,
-        message:
-          Math.min(logVersion, target.release.logVersion) < FAILSAFE_VERSION
-            ? olderMessage(message)
-            : message,
+        message,
       });
     };
     if (snapshot === null) {

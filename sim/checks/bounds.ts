@@ -24,7 +24,7 @@ export function watchBounds(world: World): void {
     },
     onStep: (process) => {
       if (!asked.delete(process)) return;
-      const waiting = waitingAt(process);
+      const waiting = process.witness?.waitingRequests ?? 0;
       if (waiting > WAITING_MAX)
         throw new Violation(
           NAME,
@@ -40,22 +40,6 @@ export function watchBounds(world: World): void {
           throw new Violation(NAME, `${process.id} keeps ${text.length} characters: ${text.slice(0, 200)}`);
     },
   });
-}
-
-/** A build of the first release has no accessor for its pending requests, so the checker reads its fields. */
-interface FirstWitness {
-  readonly requests: Record<"proposed" | "passed" | "reads", ReadonlyMap<string, unknown>>;
-  readonly requestHandler: { readonly postponed: readonly unknown[] };
-}
-
-/** The number of pending requests at this witness, from clients and peers. */
-function waitingAt({ witness }: Process): number {
-  if (witness === null) return 0;
-  if (witness.waitingRequests !== undefined) return witness.waitingRequests;
-  const { requests, requestHandler } = witness as unknown as FirstWitness;
-  return (
-    requests.proposed.size + requests.passed.size + requests.reads.size + requestHandler.postponed.length
-  );
 }
 
 function checkWritten(process: Process, { entries }: Extract<Effect, { kind: "persist" }>): void {

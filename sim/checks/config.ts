@@ -10,7 +10,6 @@ import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Clients } from "../clients.js";
-import { isFirstRelease } from "../releases.js";
 import { Violation } from "../violation.js";
 import { contentOf, UNKNOWN_RECORDS } from "../world/outside.js";
 import type { Process, World } from "../world.js";
@@ -61,12 +60,11 @@ export function watchConfig(world: World, clients: Clients): void {
   };
 
   world.watch({
-    onState: ({ id, witness, release }) => {
+    onState: ({ id, witness }) => {
       const state = witness?.state;
       if (witness === null || state?.config == null) return;
       checkVersion(id, state.config);
-      // The first release does not expose which configuration it uses for probing.
-      const { version } = isFirstRelease(release) ? state.config : witness.probedConfig;
+      const { version } = witness.probedConfig;
       if (version !== state.config.version)
         throw new Violation(
           LOST,

@@ -9,12 +9,10 @@
 import { memoize } from "../../src/core/base/memoize.js";
 import { watchedOf } from "../../src/core/model/agents/lease.js";
 import { allTargets, type ClusterConfig, groupOfTarget } from "../../src/core/model/config.js";
-import { logVersionOf } from "../../src/core/model/log/log-version.js";
 import type { ViewPart } from "../../src/core/model/observation.js";
 import type { State } from "../../src/core/model/state.js";
 import { isClientKey } from "../../src/core/model/status/clients.js";
 import type { PolicyInput } from "../../src/core/policy/policy.js";
-import { isFirstRelease } from "../releases.js";
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
@@ -55,8 +53,7 @@ function watchEvaluations(world: World): void {
       );
   };
   const listen = (process: Process): void => {
-    if (!isFirstRelease(process.release))
-      process.witness?.watchEvaluations((input) => onEvaluated(process, input));
+    process.witness?.watchEvaluations((input) => onEvaluated(process, input));
   };
   for (const process of world.processes) listen(process);
   world.watch({
@@ -122,7 +119,7 @@ function watchViews(world: World): void {
       if (input.kind === "message" && input.message.kind === "view_request") asked.add(process);
     },
     onEffect: (process, effect) => {
-      if (effect.kind !== "send" || isFirstRelease(process.release)) return;
+      if (effect.kind !== "send") return;
       const { message } = effect;
       if (message.kind !== "view" && message.kind !== "view_part") return;
       const { witness, seq } = message.kind === "view" ? message.view : message.part;
@@ -134,7 +131,7 @@ function watchViews(world: World): void {
         throw new Violation(NAME, `${process.id} sends its view ${ofTick.size} times in one tick`);
       if (message.kind === "view_part") return checkPart(process, message.part, repeated);
       const count = message.view.observations.filter(({ target }) => !isClientKey(target)).length;
-      if (count > smallView && logVersionOf(process.seen ?? {}) >= 3)
+      if (count > smallView)
         throw new Violation(NAME, `${process.id} sends ${count} observations in one message`);
     },
   });
@@ -155,7 +152,7 @@ function watchProbes(world: World): void {
     },
     onEffect: (process, effect) => {
       isNewStep = true;
-      if (effect.kind !== "probe" || isFirstRelease(process.release)) return;
+      if (effect.kind !== "probe") return;
       // Client checks have an allowance of their own.
       if (isClientKey(effect.target)) return;
       const left = (allowed.get(process) ?? 0) - 1;

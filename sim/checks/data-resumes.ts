@@ -1,5 +1,4 @@
 /** Only a source that resumes without log that the witnesses knew of gets a line in the history, once (S12). */
-import { logVersionOf, RESUMED_VERSION } from "../../src/core/model/log/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -34,7 +33,6 @@ export function watchResumes(world: World, hosts: Hosts): (least: number) => voi
   });
 
   return (least) => {
-    if (logVersionOf(newest) < RESUMED_VERSION) return;
     const what = "the history says that the source has resumed without some of its log";
     demand(world, "S12 ResumeIsTold", TOLD_WITHIN_MS, what, () => told >= least);
   };

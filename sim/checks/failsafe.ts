@@ -172,7 +172,7 @@ export class FailsafeCheck {
 
   #runs(host: Host, holder: Host, terms: LeaseTerms): boolean {
     const handedOverAtMs = this.#known.get(host)?.handedOverAtMs ?? null;
-    if (handedOverAtMs === null) return host.isResponsive && !host.isOlder;
+    if (handedOverAtMs === null) return host.isResponsive;
     return this.#world.agenda.nowMs - handedOverAtMs <= this.#spareMs(holder, terms);
   }
 }

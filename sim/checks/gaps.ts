@@ -4,7 +4,6 @@
  */
 import { formatGapLength, type Gap } from "../../src/core/model/agents/gap.js";
 import { holdersOf } from "../../src/core/model/agents/lease.js";
-import { GAPS_VERSION, logVersionOf } from "../../src/core/model/log/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -73,7 +72,6 @@ export class GapCheck {
   /** To be called when a majority is healed. */
   finish(records: () => readonly AuditRecord[]): void {
     const world = this.#world;
-    if (logVersionOf(this.#newest) < GAPS_VERSION) return;
     const due = [...this.#watched.values()]
       .flat()
       .flatMap((gate) => gate.shut.filter((one) => one !== gate.current).map((shut) => ({ gate, shut })));
@@ -143,7 +141,6 @@ export class GapCheck {
     return (
       host.incarnation === incarnation &&
       host.isResponsive &&
-      !host.isOlder &&
       isCounted &&
       (status === undefined || (heard?.ageMs ?? Infinity) < 5000)
     );

@@ -2,7 +2,6 @@
  * The history of moves is kept (S7): from log version 3 on, every witness lists each finished plan, as it ended, among
  * its group's moves until twenty later ones have finished. Before that version no group has any moves (S9).
  */
-import { logVersionOf } from "../../src/core/model/log/log-version.js";
 import { MOVES_MAX, type Move, movesOf } from "../../src/core/model/move.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
@@ -24,10 +23,7 @@ export function watchMoves(world: World): void {
       for (const group of Object.values(state.groups)) {
         const earlier = before.groups[group.id];
         if (earlier === undefined || earlier === group) continue;
-        const error =
-          logVersionOf(state) < 3 && group.moves !== undefined
-            ? `has moves at log version ${logVersionOf(state)}`
-            : (lostMove(earlier, group) ?? (logVersionOf(before) < 3 ? null : missingMove(earlier, group)));
+        const error = lostMove(earlier, group) ?? missingMove(earlier, group);
         if (error !== null) throw new Violation(NAME, `at ${process.id}, ${group.id} ${error}`);
       }
     },

@@ -6,7 +6,6 @@
 import { agentsAt, agentTarget } from "../../src/core/model/agents/lease.js";
 import { findGroup } from "../../src/core/model/config.js";
 import { currentStep } from "../../src/core/model/group.js";
-import { LOG_VERSION, logVersionOf } from "../../src/core/model/log/log-version.js";
 import type { Plan, State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import { FIRST_GROUPS } from "../document.js";
@@ -65,8 +64,6 @@ export function watchNewSite(world: World): void {
       const state = witness?.state;
       if (state?.config == null || state.appliedIndex <= appliedIndex) return;
       appliedIndex = state.appliedIndex;
-      // An older release may lead until the upgrade.
-      if (logVersionOf(state) < LOG_VERSION) return;
       for (const id of FIRST_GROUPS) {
         const [group, plan] = [findGroup(state.config, id), state.groups[id]?.plan];
         if (group?.fence.kind !== "agent" || plan?.status !== "running" || plan.from === null) continue;

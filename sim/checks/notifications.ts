@@ -146,7 +146,7 @@ export class Notifications {
   #onAttempt(effect: NotifyEffect, witness: string, fate: Fate): void {
     const { receiver, message } = effect;
     const state = this.#world.processes.find(({ id }) => id === witness)?.witness?.state;
-    if (state !== undefined) this.#paging.onAttempt(effect, state);
+    this.#paging.onAttempt(effect);
     const name = `message ${message.index} to ${receiver.id}`;
     const digest = { notices: message.notices, omitted: message.omitted };
     const sent = this.#sent.get(name) ?? {

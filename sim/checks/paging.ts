@@ -6,7 +6,6 @@
  * - A receiver that asks for a pause gets it.
  * - A pager's incident is resolved when its condition has ended, and not before.
  */
-import { logVersionOf, PAGING_VERSION } from "../../src/core/model/log/log-version.js";
 import {
   claimableAtMs,
   type Incident,
@@ -26,19 +25,16 @@ export class Paging {
   readonly #open = new Map<string, Incident>();
   /** By attempt: the cluster time of its claim. */
   readonly #claimedAtMs = new Map<string, number>();
-  /** The receivers whose waiting notices all arose under the new log version. */
-  readonly #upgraded = new Set<string>();
   #newestIndex = 0;
 
   onState(state: State): void {
     const { config, notifications, clusterTimeMs, appliedIndex } = state;
     if (appliedIndex <= this.#newestIndex) return;
     this.#newestIndex = appliedIndex;
-    if (config === null || logVersionOf(state) < PAGING_VERSION) return this.#upgraded.clear();
+    if (config === null) return;
     for (const receiver of config.notify ?? []) {
       const outbox = notifications?.outboxes.find((one) => one.receiver === receiver.id);
-      if (!outbox?.notices.length) this.#upgraded.add(receiver.id);
-      if (outbox === undefined || !this.#upgraded.has(receiver.id)) continue;
+      if (outbox === undefined) continue;
       const { notices, message, pause, refilledAtMs = 0 } = outbox;
       const early = message?.index === appliedIndex && message.resolves?.find((one) => lasts(state, one));
       // Another command of the same entry may have brought the condition back.
@@ -61,14 +57,13 @@ export class Paging {
     }
   }
 
-  /** `state`: the sender's. */
-  onAttempt({ receiver, message }: NotifyEffect, state: State): void {
+  onAttempt({ receiver, message }: NotifyEffect): void {
     const { index, attempts, sinceMs, error } = message;
     const name = `message ${index} to ${receiver.id}`;
     const apartMs = sinceMs - (this.#claimedAtMs.get(`${name} ${attempts - 1}`) ?? -Infinity);
     if (error?.endsWith("throttled") && apartMs < RETRY_AFTER_MS)
       throw new Violation("S7 FewMessages", `${name} is repeated after ${apartMs} ms, despite Retry-After`);
-    if (logVersionOf(state) >= PAGING_VERSION) this.#claimedAtMs.set(`${name} ${attempts}`, sinceMs);
+    this.#claimedAtMs.set(`${name} ${attempts}`, sinceMs);
   }
 
   /** The message has reached its receiver for the first time. */

@@ -4,7 +4,6 @@
  * could be retried; a step that keeps failing is noted; and a plan marked for rollback is followed by its rollback.
  */
 import { currentStep } from "../../src/core/model/group.js";
-import { logVersionOf, RETRY_NOTE_VERSION } from "../../src/core/model/log/log-version.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import { needsTicket } from "../../src/core/model/step.js";
 import type { Effect } from "../../src/core/witness/contract.js";
@@ -20,7 +19,6 @@ const OF_ONE_WITNESS: readonly string[] = [LACKED.key.outcome.code, LACKED.progr
 export function watchPlans(world: World): void {
   const before = new Map<string, GroupState>();
   let appliedIndex = 0;
-  let wasOlderAtMs = 0;
 
   const checkOrder = (process: Process, { key }: Order): void => {
     const { group, epoch, step } = key;
@@ -30,7 +28,7 @@ export function watchPlans(world: World): void {
       throw new Violation("S1 NoOrderWithoutTicket", `${what}: the ticket is ${JSON.stringify(ticket)}`);
   };
 
-  const checkPlan = (was: GroupState, now: GroupState, notesRetries: boolean): void => {
+  const checkPlan = (was: GroupState, now: GroupState): void => {
     const { plan, id } = now;
     const old = was.plan;
     if (plan === null) return;
@@ -76,7 +74,7 @@ export function watchPlans(world: World): void {
       const isRetried = last?.outcome != null && step?.step === last.step && step.attempt > last.attempt;
       // Each witness may have two turns, and one may have joined.
       const usual = retry + 2 * (world.options.config.witnesses.length + 1);
-      if (notesRetries && isRetried && last.attempt >= usual && now.notedCode !== "step_retried")
+      if (isRetried && last.attempt >= usual && now.notedCode !== "step_retried")
         throw new Violation("S7 PeopleAreTold", `${what}: ${step.step} keeps failing, and that is not noted`);
       const canRetry = step !== null && step.attempt < attempts;
       if (ended && canRetry && plan.aborted == null && !followsPartner)
@@ -96,12 +94,9 @@ export function watchPlans(world: World): void {
       const state = witness?.state;
       if (state === undefined || state.appliedIndex <= appliedIndex) return;
       appliedIndex = state.appliedIndex;
-      // An attempt may have been proposed just before the upgrade.
-      if (logVersionOf(state) < RETRY_NOTE_VERSION) wasOlderAtMs = state.clusterTimeMs;
-      const notesRetries = state.clusterTimeMs > wasOlderAtMs + 10_000;
       for (const group of Object.values(state.groups)) {
         const was = before.get(group.id);
-        if (was !== undefined && was !== group) checkPlan(was, group, notesRetries);
+        if (was !== undefined && was !== group) checkPlan(was, group);
         before.set(group.id, group);
       }
     },

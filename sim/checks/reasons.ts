@@ -40,8 +40,7 @@ function asked(key: string, { probe }: TargetConfig): string {
 
 /** The groups whose records or plan differ from those in `former`. */
 function changedGroups(former: State | null, state: State, config: ClusterConfig): readonly GroupConfig[] {
-  if (former === null || former.config?.version !== config.version || former.logVersion !== state.logVersion)
-    return config.groups;
+  if (former === null || former.config?.version !== config.version) return config.groups;
   const changed = new Set<string>();
   for (const { witness, sinceMs, stale, abstaining, observations } of Object.values(state.witnesses)) {
     const was = former.witnesses[witness];
@@ -93,7 +92,7 @@ export function watchReasons(world: World): void {
       }
   };
 
-  const notePassed = ({ config, witnesses, logVersion = 0 }: State, id: string): void => {
+  const notePassed = ({ config, witnesses }: State, id: string): void => {
     const group = config === null ? undefined : findGroup(config, id);
     if (config === null || group === undefined) return;
     for (const { key, target } of allTargets({ ...config, groups: [group] })) {
@@ -101,7 +100,7 @@ export function watchReasons(world: World): void {
         const record = witnesses[id];
         return record?.stale === false && !record.abstaining && record.observations[key]?.opinion === "up";
       });
-      if (logVersion < 2 || up.length * 2 > config.witnesses.length) passed.add(asked(key, target));
+      if (up.length * 2 > config.witnesses.length) passed.add(asked(key, target));
     }
   };
 

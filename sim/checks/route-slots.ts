@@ -6,7 +6,6 @@ import { findGroup } from "../../src/core/model/config.js";
 import { decodeEnvelopes } from "../../src/core/model/log/command-codec.js";
 import { serverLimitsOf } from "../../src/core/model/route.js";
 import type { StepKey } from "../../src/core/model/state.js";
-import { isFirstRelease } from "../releases.js";
 import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
 
@@ -51,12 +50,11 @@ export function watchRouteSlots(world: World): void {
 
   world.watch({
     onStart: (process) => void running.delete(process),
-    onStep: (process) => void hadSlots.set(process, isFirstRelease(process.release) ? [] : slotsAt(process)),
+    onStep: (process) => void hadSlots.set(process, slotsAt(process)),
     onInput: (process, input) => {
       if (input.kind === "actuated") running.get(process)?.delete(nameOf(input.key));
     },
     onEffect: (process, effect) => {
-      if (isFirstRelease(process.release)) return;
       if (effect.kind === "cancel") running.get(process)?.delete(nameOf(effect.key));
       if (effect.kind === "actuate" && effect.key.step === "route") {
         const steps = (running.get(process) ?? new Set()).add(nameOf(effect.key));

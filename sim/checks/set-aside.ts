@@ -2,7 +2,6 @@
  * What a rejoin sets aside is reported, and only once (S12). Compares the history with what the simulated databases
  * have found; notifications.ts follows each record from there to the receivers.
  */
-import { logVersionOf, SET_ASIDE_VERSION } from "../../src/core/model/log/log-version.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
 import type { Database } from "../hosts/database.js";
@@ -51,7 +50,6 @@ export function watchSetAside(world: World, hosts: Hosts): () => void {
         message.includes(`The rejoin of ${site} `),
     );
   return () => {
-    if (logVersionOf(newest) < SET_ASIDE_VERSION) return;
     demand(world, "S12 SetAsideIsTold", TOLD_WITHIN_MS, "the history has what each rejoin set aside", () =>
       Object.keys(newest.groups).every((group) => hosts.databases(group).every(isTold)),
     );

@@ -1,4 +1,4 @@
-/** What the failsafe is for, and what endangers it: planned restarts, older agents, links between sites, lost hosts. */
+/** What the failsafe is for, and what endangers it: planned restarts, links between sites, lost hosts. */
 import type { Dice } from "../dice.js";
 import type { Condition } from "../world/network.js";
 import type { Family, FaultTargets } from "./faults.js";
@@ -18,7 +18,7 @@ function twoSites(dice: Dice, { sites }: FaultTargets): readonly [string, string
   return [one, other];
 }
 
-export const FAILSAFE: Family<"agent_restart" | "agent_older" | "site_apart" | "site_link" | "site_off"> = {
+export const FAILSAFE: Family<"agent_restart" | "site_apart" | "site_link" | "site_off"> = {
   agent_restart: {
     weight: 5,
     lastsMs: [10, 2000],
@@ -31,20 +31,6 @@ export const FAILSAFE: Family<"agent_restart" | "agent_older" | "site_apart" | "
         () => undefined,
         () => host.start(),
       );
-    },
-  },
-  agent_older: {
-    weight: 1,
-    lastsMs: [500, 15_000],
-    draw: (dice, { agents }) => ({ agent: dice.pick(agents) }),
-    begin: ({ hosts, overlap }, { agent }) => {
-      const host = hosts.host(agent);
-      const install = (isOlder: boolean) => (): void => {
-        host.handOver();
-        host.isOlderInstalled = isOlder;
-        host.start();
-      };
-      return overlap(`older ${agent}`, install(true), install(false));
     },
   },
   site_apart: {

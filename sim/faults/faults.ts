@@ -17,7 +17,7 @@ import type { Damage } from "../world/disk.js";
 import type { Answer, HookState, Means, NamesState, ServiceState } from "../world/outside.js";
 import type { World } from "../world.js";
 
-/** Upgrade the next witness; do nothing; or downgrade one to the first release, while that is allowed. */
+/** Upgrade the next witness; do nothing; or downgrade one, while that is allowed. */
 export type ReleaseMove = "on" | "wait" | "back";
 
 export interface FaultParams {
@@ -44,7 +44,7 @@ export interface FaultParams {
 
   /** Each witness in turn is stopped, and starts again before the next one's turn. */
   readonly upgrade: { readonly everyMs: number };
-  /** Witnesses that run the first release get this one, by these moves in turn. */
+  /** The witnesses get the next release, by these moves in turn. */
   readonly release: { readonly everyMs: number; readonly moves: readonly ReleaseMove[] };
   /**
    * Every witness gets a newer configuration, with a different lease and at most `agents` agents per site, and they are
@@ -172,8 +172,6 @@ export interface FaultParams {
 
   /** The agent hands over; its successor starts at the end. */
   readonly agent_restart: { readonly agent: string };
-  /** The agent runs a release without the failsafe until the end. */
-  readonly agent_older: { readonly agent: string };
   /** The site reaches the other sites, but no witness. `isHeard`: only the witnesses' packets are lost. */
   readonly site_apart: { readonly site: string; readonly isHeard: boolean };
   /** The direct link from one site to another. */

@@ -1,6 +1,6 @@
 /** A rolling upgrade, one witness at a time, with some downgrades along the way. */
 import { logVersionOf, type Release, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { FIRST_RELEASE, isFirstRelease } from "../releases.js";
+import { NEXT_RELEASE } from "../releases.js";
 import type { Process, World } from "../world.js";
 import type { Family, FaultContext, ReleaseMove } from "./faults.js";
 import { down } from "./machines.js";
@@ -17,7 +17,7 @@ const underWay = new WeakSet<World>();
 
 export const RELEASES: Family<"release"> = {
   release: {
-    // Only where a cluster begins with the first release (random-plan.ts).
+    // Drawn only for some plans (random-plan.ts).
     weight: 1,
     lastsMs: [3000, 30_000],
     draw: (dice) => ({
@@ -37,13 +37,13 @@ export const RELEASES: Family<"release"> = {
   },
 };
 
-/** The log version has not advanced, and a member on the first release keeps it that way. */
+/** The log version has not advanced, and a member that is not upgraded keeps it that way. */
 function canGoBack({ world: { processes } }: FaultContext): boolean {
   const states = processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
   const newest = states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
   const isMember = (id: string): boolean => newest?.members.some(({ witness }) => witness === id) === true;
-  const isOpen = processes.some(({ id, release }) => isFirstRelease(release) && isMember(id));
-  return isOpen && states.every((state) => logVersionOf(state) === 0);
+  const isOpen = processes.some(({ id, release }) => release !== NEXT_RELEASE && isMember(id));
+  return isOpen && states.every((state) => logVersionOf(state) < NEXT_RELEASE.logVersion);
 }
 
 function installInTurn(context: FaultContext, everyMs: number, moves: readonly ReleaseMove[]): () => void {
@@ -67,17 +67,17 @@ function installInTurn(context: FaultContext, everyMs: number, moves: readonly R
     finish = null;
     if (isOver) return;
     const { nowMs } = world.agenda;
-    const old = world.processes.filter(({ release }) => isFirstRelease(release));
-    const upgraded = world.processes.filter(({ release }) => !isFirstRelease(release));
+    const old = world.processes.filter(({ release }) => release !== NEXT_RELEASE);
+    const upgraded = world.processes.filter(({ release }) => release === NEXT_RELEASE);
     const [first] = old;
     const [latest] = upgraded;
     if (first === undefined) return;
     const move = moves[turn++ % moves.length];
     if (move === "back" && latest !== undefined && canGoBack(context)) {
       takenBackAtMs = nowMs;
-      install(latest, FIRST_RELEASE);
+      install(latest, THIS_RELEASE);
     } else if (move !== "wait" && (old.length > 1 || nowMs - takenBackAtMs > LOOKS_MS))
-      install(first, THIS_RELEASE);
+      install(first, NEXT_RELEASE);
     world.agenda.in(everyMs, next);
   };
   next();

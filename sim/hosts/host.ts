@@ -21,7 +21,6 @@ import { Database } from "./database.js";
 import type { DatabaseJobs } from "./database-jobs.js";
 import { Departures } from "./departures.js";
 import { KernelGate } from "./kernel.js";
-import { olderReply, olderReport } from "./older-agent.js";
 import { SERVICES_STOP_MS, ServiceManager } from "./service-manager.js";
 
 type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" | "bypass" }>;
@@ -99,12 +98,8 @@ export class Host {
   canLook = true;
   /** When it was last stopped, frozen or asleep, or its clock was set. Unit: ms, virtual. */
   disturbedAtMs = 0;
-  /** The next process runs a release without the failsafe. */
-  isOlderInstalled = false;
   /** The shortest and longest duration of the agent's own hooks. */
   hookMs: readonly [number, number] = [1, 40];
-  /** The current process does. */
-  isOlder = false;
   /** The last process handed over to the current one, and the host was not reset in between. */
   isSuccessor = false;
   /** The process that runs or ran last, as its reports name it. */
@@ -349,12 +344,6 @@ export class Host {
       ),
     });
     this.#tickedAtMs = this.#around.agenda.nowMs;
-    this.isOlder = this.isOlderInstalled;
-    if (this.isOlder) {
-      // It replaces the kernel's table, and the handover state goes with that.
-      for (const gate of this.gates.values()) gate.close();
-      this.#note = null;
-    }
     this.isSuccessor = this.#note !== null;
     const openGates = [...this.gates].flatMap(([group, gate]) => {
       const door = gate.door(this.#around.agenda.nowMs);
@@ -430,7 +419,7 @@ export class Host {
       this.stop();
       this.#around.agenda.in(this.#dice.between(1, POWER_OFF_MS), cutPower);
     };
-    if (this.#holder === null || this.isOlder) this.#proceed();
+    if (this.#holder === null) this.#proceed();
     else this.#when(() => this.#input(incarnation, { kind: "shutdown" }));
     return cutPower;
   }
@@ -481,8 +470,6 @@ export class Host {
 
   /** SIGUSR2: the process ends, and leaves its gates and its handover state to the next one. */
   handOver(): void {
-    // An older release does not handle the signal.
-    if (this.isOlder) return this.kill();
     if (this.#holder !== null) this.#ending ??= { again: false };
     const incarnation = this.#incarnation;
     this.#when(() => this.#input(incarnation, { kind: "hand_over" }));
@@ -540,11 +527,8 @@ export class Host {
 
   /** Delivers the leader's reply or another agent's message; it is queued while the agent is not running. */
   hear(input: Extract<AgentInput, { kind: "reply" | "message" | "prompted" }>): void {
-    if (this.isOlder && input.kind !== "reply") return;
-    const heard =
-      this.isOlder && input.kind === "reply" ? { ...input, reply: olderReply(input.reply) } : input;
     const incarnation = this.#incarnation;
-    this.#when(() => this.#input(incarnation, heard.kind === "prompted" ? this.#look() : heard));
+    this.#when(() => this.#input(incarnation, input.kind === "prompted" ? this.#look() : input));
   }
 
   #look(): AgentInput {
@@ -635,7 +619,7 @@ export class Host {
         return;
       case "report":
         this.#around.changed(this, effect);
-        return this.#around.report(this, this.isOlder ? olderReport(effect.report) : effect.report);
+        return this.#around.report(this, effect.report);
       case "send":
         return this.#around.send(this, effect.message);
       case "hold_back":

@@ -6,13 +6,11 @@ import type { AgentReport } from "../../src/core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../src/core/model/agents/failsafe.js";
 import { agentsAt, leaseTerms, needsOneAgent } from "../../src/core/model/agents/lease.js";
 import { findGroup, type GroupConfig } from "../../src/core/model/config.js";
-import { FAILSAFE_VERSION } from "../../src/core/model/log/log-version.js";
 import type { Process, World } from "../world.js";
 import type { Database } from "./database.js";
 import { DatabaseJobs } from "./database-jobs.js";
 import { MemberJobs } from "./database-members.js";
 import { type Birth, Host, type Surroundings } from "./host.js";
-import { olderReply, olderReport } from "./older-agent.js";
 import { runPowerOffHooks } from "./power.js";
 
 /** A report from that agent, or something on its way to it. */
@@ -100,9 +98,9 @@ export class Hosts {
     world.clientPath.openSites = (group) => (this.guards(group) ? this.#answering(group) : null);
     world.watch({
       onEffect: (process, effect) => {
-        if (effect.kind === "prompt_agent" && !isOlder(process)) this.#prompt(world, process, effect.agent);
+        if (effect.kind === "prompt_agent") this.#prompt(world, process, effect.agent);
         if (effect.kind !== "agent_reply") return;
-        const reply = isOlder(process) ? olderReply(effect.reply) : effect.reply;
+        const { reply } = effect;
         const named = this.#named(reply.agent);
         const host = named.find(({ incarnation }) => incarnation === reply.incarnation) ?? named[0];
         if (host === undefined || host.cutFrom !== null) return;
@@ -158,14 +156,14 @@ export class Hosts {
     const received = {
       ...report,
       remote: host.machine,
-      ...(!host.isOlder && { machineIds: host.machineIds }),
+      machineIds: host.machineIds,
     };
     for (const witness of world.processes)
       world.network.send(`site ${host.site}`, witness.id, () =>
         this.#arrive("report", host, () =>
           world.input(witness, witness.incarnation, {
             kind: "agent_report",
-            report: isOlder(witness) ? olderReport(report) : received,
+            report: received,
             ...(!witness.paused && { monoMs: witness.clock.uptimeMs(world.agenda.nowMs) }),
           }),
         ),
@@ -203,8 +201,7 @@ export class Hosts {
     });
     for (const process of (from.cutFrom ?? to.cutFrom) === null ? world.processes : [])
       network.send(here, process.id, () => {
-        if (process.witness !== null && !process.paused && !isOlder(process))
-          network.send(process.id, there, () => arrive(false));
+        if (process.witness !== null && !process.paused) network.send(process.id, there, () => arrive(false));
       });
   }
 
@@ -255,10 +252,6 @@ export class Hosts {
     const serving = this.all.filter((host) => host.passes(group));
     return [...new Set(serving.map(({ site }) => site))];
   }
-}
-
-function isOlder({ release }: Process): boolean {
-  return release.logVersion < FAILSAFE_VERSION;
 }
 
 function pairOf(one: Host, other: Host): string {

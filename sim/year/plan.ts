@@ -23,10 +23,7 @@ export function drawYearPlan(seed: number): Plan {
     ...(dataLoss === undefined ? ["reboot" as const] : DATA_KINDS),
     ...(stopMs === undefined ? [] : (["services_fail", "deadline_pause"] as const)),
   ];
-  // An older agent names no host, so nothing is promised for its clones.
-  const kinds = possible.filter(
-    (kind) => ![...LASTING_KINDS, "agent_older"].includes(kind) && dice.chance(0.35),
-  );
+  const kinds = possible.filter((kind) => !LASTING_KINDS.includes(kind) && dice.chance(0.35));
   const stormMs = ACT_MS * acts.length;
   const count = dice.chance(0.25) ? 0 : dice.spread(2, 25);
   const faults = Array.from({ length: count }, () =>

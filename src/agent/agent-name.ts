@@ -37,7 +37,7 @@ export async function released({ holds }: NameHolder): Promise<void> {
 }
 
 /**
- * The `pointsman agent` process that has this name, of any release; null if there is none. The kernel is asked, because
+ * The `pointsman agent` process that has this name; null if there is none. The kernel is asked, because
  * a pid file may be stale and a signal would end whatever has that pid now. An agent inside a witness does not count.
  */
 export function findHolder(name: string): NameHolder | null {
@@ -60,54 +60,29 @@ export function isClaimed(name: string): boolean {
 
 /** As the links in /proc/PID/fd name them. */
 function socketsOf(name: string): ReadonlySet<string> {
-  return socketsAt(pathOf(name), paddedPathOf(name));
-}
-
-function socketsAt(...paths: readonly string[]): ReadonlySet<string> {
-  const shown = paths.map((path) => path.replaceAll("\0", "@"));
+  const shown = pathOf(name).replaceAll("\0", "@");
   return new Set(
     attempt(() => readFileSync("/proc/net/unix", "utf8"), "")
       .split("\n")
       .map((line) => line.trim().split(/\s+/))
-      .filter(([, , , , , , , path = ""]) => shown.includes(path))
+      .filter(([, , , , , , , path = ""]) => path === shown)
       .map(([, , , , , , inode]) => `socket:[${inode}]`),
   );
 }
 
+/** Node.js 20 pads a socket's name and later versions do not, so only a padded name is the same on all of them. */
 function pathOf(name: string): string {
-  return `\0pointsman-agent/${name}`.slice(0, 100);
+  return `\0pointsman-agent/${name}`.slice(0, 100).padEnd(PATH_BYTES, "\0");
 }
 
-function paddedPathOf(name: string): string {
-  return pathOf(name).padEnd(PATH_BYTES, "\0");
-}
-
-/**
- * Node.js 20 pads a socket's name and later versions do not, which to the kernel makes two names. Releases up to 0.4.0
- * claim only the one that their Node.js makes, so this claims both.
- */
-async function tryName(name: string): Promise<(() => void) | null> {
-  const releasePadded = await tryPath(paddedPathOf(name));
-  if (releasePadded === null) return null;
-  const releasePlain = await tryPath(pathOf(name));
-  const release = (): void => {
-    releasePlain?.();
-    releasePadded();
-  };
-  // On Node.js 20 the second claim collides with the first, so only the kernel's list can tell.
-  if (releasePlain !== null || socketsAt(pathOf(name)).size === 0) return release;
-  release();
-  return null;
-}
-
-function tryPath(path: string): Promise<(() => void) | null> {
+function tryName(name: string): Promise<(() => void) | null> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
     server.unref();
     server.once("error", ({ code }: NodeJS.ErrnoException) =>
       resolve(code === "EADDRINUSE" ? null : () => undefined),
     );
-    server.listen({ path }, () => resolve(() => server.close()));
+    server.listen({ path: pathOf(name) }, () => resolve(() => server.close()));
   });
 }
 

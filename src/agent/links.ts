@@ -12,7 +12,7 @@ import {
   type AgentTransportOptions,
   openAgentTransport,
 } from "../protocol/transport/agent-transport.js";
-import type { MemberList } from "../protocol/transport/wire/agent-stream.js";
+import { type MemberList, tooOld } from "../protocol/transport/wire/agent-stream.js";
 
 type Receiver = Required<
   Pick<
@@ -72,11 +72,18 @@ export class Links {
     });
   }
 
-  /** Resolves when every witness has answered, or has had enough time. */
+  /**
+   * Resolves when every witness has answered, or has had enough time. Rejects if one is too old for this release: the
+   * running agent may depend on it.
+   */
   async reached(): Promise<void> {
     const endMs = performance.now() + REACH_MS.limit;
     while (performance.now() < endMs && !this.transport.contacts().every(({ isUp }) => isUp))
       await sleep(REACH_MS.every);
+    const old = this.transport.contacts().find(({ isTooOld }) => isTooOld);
+    if (old === undefined) return;
+    const message = `${tooOld("witness", old.witness)}: upgrade the witnesses first, and reload again; the agent keeps running`;
+    throw Object.assign(new Error(message), { code: "reload_failed" });
   }
 
   /** From now on this process is the agent. */

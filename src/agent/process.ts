@@ -83,7 +83,6 @@ async function relieveRunning(
     });
   writePid(pidFile);
   signals.listen();
-  // Release 0.2.0 dies of this signal, which leaves its gates open too.
   if (holder.holds()) process.kill(holder.pid, "SIGUSR2");
   await released(holder);
 }

@@ -59,7 +59,6 @@ export function checkDraft(draft: Draft): Finding[] {
   checkTargetCount(draft, findNew);
   checkRouteKinds(draft, find, findNew);
   for (const group of draft.groups) {
-    checkName(group, findNew);
     checkUrls(group, findNew);
     checkLongNames(group, findNew);
     findings.push(...commandsOfGroup(group).flatMap(({ command, path }) => checkCommand(command, path)));
@@ -87,13 +86,6 @@ export function checkReplicatedSize(config: ClusterConfig): Finding[] {
   const message = `takes ${bytes} bytes with all defaults filled in, but witnesses can send each other at most ${REPLICATED_BYTES_MAX}`;
   const remedy = "Remove targets, or split the groups between clusters.";
   return [{ code: "out_of_range", path: ["groups"], message, remedy, value: null, wasAccepted: true }];
-}
-
-/** While one witness runs the first release, all forget the epochs of such a group when it is removed. */
-function checkName({ id }: GroupConfig, find: Find): void {
-  if (!Object.hasOwn(Object.prototype, id)) return;
-  const message = "is a name for which older releases do not store a group's epochs";
-  find("invalid", ["groups", id], message, "Choose another name.", id);
 }
 
 function checkSites({ sites }: Draft, find: Find): void {

@@ -25,7 +25,7 @@ export function withCleanText(input: Input): Input {
     case "agent_report":
       return clean(input);
     case "message":
-      // Each witness cleans its own texts, but an agent does not know the secrets, and an older release may relay it.
+      // Each witness cleans its own texts, but an agent does not know the secrets.
       return input.message.kind === "agent_report" ? { ...input, message: clean(input.message) } : input;
     case "request": {
       const { request } = input;

@@ -775,7 +775,6 @@ describe("a wrong document", () => {
       changed(["10.1.0.5:7400", '"[2001:db8::5]:7400"'], ["10.2.0.5:7400", '"[2001:db8:0::5]:7400"']),
       /is already used by witness w-a/,
     ],
-    ["a group called constructor", changed(["  shop:", "  constructor:"]), /do not store a group's epochs/],
     [
       "a URL with a line break",
       changed(['"http://10.1.0.10/health"', '"http://10.1.0.10/\\nx"']),

@@ -240,7 +240,13 @@ function tellWitnesses(frames: readonly Buffer[]): number {
     const { message } = decoded.value.body;
     const [to, from] = [world.processes[i % 3], world.processes[(i + 1) % 3]];
     if (to === undefined || from === undefined) continue;
-    world.input(to, to.incarnation, { kind: "message", from: from.id, disk: from.disk.id, message });
+    world.input(to, to.incarnation, {
+      kind: "message",
+      from: from.id,
+      disk: from.disk.id,
+      logVersion: from.release.logVersion,
+      message,
+    });
     world.run(20);
   }
   world.run(200);

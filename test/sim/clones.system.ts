@@ -142,19 +142,6 @@ scenario("no person can take the name from a machine that is reporting", (seed) 
   scene.serves("a");
 });
 
-scenario("a new machine of an older release takes the name unasked", (seed) => {
-  const scene = settled(seed);
-  scene.hold();
-  const host = scene.host("b-1");
-  host.powerOff();
-  host.machineIds = ["ip new"];
-  host.isOlderInstalled = true;
-  host.start();
-  scene.resume();
-  scene.switchover("b");
-  scene.writesAt("b");
-});
-
 scenario(
   "without a database, a clone that boots first keeps the name, and nobody is called a copy",
   (seed) => {

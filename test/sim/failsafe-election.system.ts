@@ -3,7 +3,6 @@
  * F10).
  */
 import assert from "node:assert/strict";
-import { olderMessage } from "../../sim/hosts/older-agent.js";
 import { Violation } from "../../sim/violation.js";
 import { leads, type Process } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
@@ -59,6 +58,10 @@ function failOverUnder(scene: Scene, successor: Process): number {
   return scene.world.agenda.nowMs - electedAtMs;
 }
 
+function withoutQuietTime(message: PeerMessage): PeerMessage {
+  return message.kind === "raft" ? { kind: "raft", message: message.message } : message;
+}
+
 /** No leader is elected for two leases. */
 function failOverLate({ scene, leader, near, far }: ReturnType<typeof stage>): number {
   strand(scene);
@@ -74,21 +77,21 @@ scenario("a new leader does not wait again for a lease that ran out before its e
   if (tookMs > LEASE_MS / 2) throw new Violation("Outage", `the failover took ${tookMs} ms`);
 });
 
-scenario("a vote from an older release shortens nothing", (seed) => {
+scenario("a vote without a quiet time shortens nothing", (seed) => {
   const cast = stage(seed);
-  tamper(cast.scene, olderMessage);
+  tamper(cast.scene, withoutQuietTime);
   assert.ok(failOverLate(cast) >= LEASE_MS);
 });
 
-for (const [name, successor, isOlder] of [
+for (const [name, successor, isUntimed] of [
   ["only its voter heard the last leader", "far", false],
-  ["only its voter, which is of an older release, heard the last leader", "far", true],
+  ["only its voter, which sends no quiet time, heard the last leader", "far", true],
   ["only the new leader heard the last one", "near", false],
 ] as const)
   scenario(`the fence waits when ${name}`, (seed) => {
     const cast = stage(seed);
     const { scene, leader, far } = cast;
-    if (isOlder) tamper(scene, olderMessage);
+    if (isUntimed) tamper(scene, withoutQuietTime);
     leaveOut(scene, leader, far);
     strand(scene);
     scene.world.crash(leader);

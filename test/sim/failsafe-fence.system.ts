@@ -71,18 +71,6 @@ scenario("F1: without a failsafe membership, a primary that is cut off stops", (
 });
 
 scenario(
-  "F1: a member on an older release means no failsafe membership, and does not delay a failover",
-  (seed) => {
-    const scene = new Scene(seed, { sites: 3 }).begin();
-    scene.host("c-1").isOlderInstalled = true;
-    scene.crash("c-1");
-    scene.untilPanel(null);
-    scene.apart("a-1");
-    scene.movesTo("b");
-  },
-);
-
-scenario(
   "F1: a fence waits for a failsafe membership that was replaced without the agents' knowledge",
   (seed) => {
     const scene = new Scene(seed).begin();
@@ -284,39 +272,6 @@ for (const isListed of [true, false])
       scene.movesTo("b");
     },
   );
-
-scenario("F6: a late report of an older release ends no failsafe membership", (seed) => {
-  const scene = new Scene(seed).begin();
-  const member = scene.host("b-1");
-  member.isOlderInstalled = true;
-  scene.crash("b-1");
-  scene.untilPanel(null);
-  const late: (() => void)[] = [];
-  const end = scene.intercept(({ kind, agent }, deliver) => {
-    return kind === "report" && agent === "b-1" && late.push(deliver) > 0;
-  });
-  scene.serves("a", LEASE_MS / 4);
-  end();
-  member.isOlderInstalled = false;
-  scene.crash("b-1");
-  scene.untilPanel(["b-1"]);
-  const hear = blockFence(scene);
-  const heal = scene.apart("b-1");
-  for (const deliver of late) deliver();
-  scene.serves("a");
-  heal();
-  hear();
-  scene.movesTo("b");
-});
-
-scenario("F6: a member that was downgraded still ends its failsafe membership", (seed) => {
-  const scene = new Scene(seed).begin();
-  const hear = blockFence(scene);
-  scene.host("b-1").isOlderInstalled = true;
-  scene.crash("b-1");
-  hear();
-  scene.movesTo("b");
-});
 
 scenario("F6: a member that no configuration lists any more still ends its failsafe membership", (seed) => {
   const scene = new Scene(seed, { agents: 2 }, (config) =>

@@ -144,14 +144,14 @@ scenario(
   },
 );
 
-scenario("F9: an agent on an older release does not block a restored cluster", (seed) => {
+scenario("F9: an agent that no longer has the group does not block a restored cluster", (seed) => {
   const { scene, backup } = backedUp(seed);
   scene.apart("a-1");
   const hear = scene.deaf("b-1");
   scene.replaceCluster(backup);
   scene.switchover("b", { primaryDown: true });
   scene.serves("a");
-  scene.host("b-1").isOlderInstalled = true;
+  scene.host("b-1").groups = [];
   scene.crash("b-1");
   hear();
   scene.movesTo("b");

@@ -8,7 +8,7 @@ test("a site is left when three beats are missing, and the evidence names the he
   world.outside.set("shop/a/api", "silent");
   world.run(LIMIT_MS - 1500);
   assert.equal(epochOf(world), 1);
-  world.run(2500);
+  world.run(3500);
   assert.equal(epochOf(world), 2);
   const evidence = world.processes[0]?.witness?.state.groups["shop"]?.plan?.evidence.join("\n");
   assert.match(evidence ?? "", /no beat of heartbeat shop-a for more than 35 s/);

@@ -1,10 +1,7 @@
-/** Timed holds in a whole cluster: across leaders, restarts and releases. */
+/** Timed holds in a whole cluster: across leaders and restarts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leads, type World } from "../../sim/world.js";
-import type { AdminResponse } from "../../src/core/model/admin.js";
-import { HOLD_TIMES_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { methodFor } from "../../src/protocol/admin/methods.js";
 import { ask, begun } from "./log-version-fixture.js";
 
 const HOLD = { kind: "hold", group: "shop", by: "ci", reason: "deploy", forMs: 80_000 } as const;
@@ -34,20 +31,3 @@ for (const [who, lateMs] of [
     assert.ok(isHeld(w));
     assert.ok(w.runUntil(() => !isHeld(w), 500 + lateMs));
   });
-
-test("a timed hold never reaches a witness that would ignore the time", () => {
-  assert.equal(methodFor(HOLD), "HoldFor");
-  const w = begun(2, [{ ...THIS_RELEASE, logVersion: HOLD_TIMES_VERSION - 1 }]);
-  w.run(3000);
-  w.watch({
-    onEffect: (_, effect) => assert.ok(effect.kind !== "send" || effect.message.kind !== "forward"),
-  });
-  const answers: AdminResponse[] = [];
-  for (const one of w.processes.slice(1)) w.request(one, HOLD, (answer) => answers.push(answer));
-  w.run(2000);
-  assert.deepEqual(
-    answers.map((one) => one.kind === "refused" && one.code),
-    ["older_release", "older_release"],
-  );
-  assert.equal(isHeld(w), false);
-});

@@ -309,17 +309,13 @@ scenario("a standby that has been off since the group was observed shuts its gat
   untilFinished(scene);
 });
 
-scenario("a leave is refused during a switch, after one, and for an older agent", (seed) => {
+scenario("a leave is refused during a switch, and after one", (seed) => {
   const scene = serving(seed);
   const stale = request(scene);
   scene.switchover("b");
   refused(scene, request(scene), /under way/);
   scene.movesTo("b");
   refused(scene, stale, /has moved/);
-  scene.host("a-1").isOlderInstalled = true;
-  scene.crash("a-1");
-  scene.world.run(LEASE_MS);
-  refused(scene, request(scene), /agent a-1: it runs an older release/);
 });
 
 scenario("a group that has left returns only as an observed one", (seed) => {

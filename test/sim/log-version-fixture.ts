@@ -11,7 +11,8 @@ import {
 } from "../../src/core/model/log/log-version.js";
 import { twoSites } from "./two-sites.js";
 
-export const FIRST: Release = { ...THIS_RELEASE, logVersion: 0 };
+/** A release before the previous one. It refuses nobody. */
+export const TOO_OLD: Release = { ...THIS_RELEASE, logVersion: 11, oldestLogVersion: 0 };
 /** A future release that introduces holds, preferred leaders and one refusal code. */
 export const COMING = releaseWith([
   ...LOG_ADDITIONS,

@@ -3,12 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Process } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
-import type { ClusterConfig } from "../../src/core/model/config.js";
-import { type Release, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { ask, begun, COMING, FIRST, install } from "./log-version-fixture.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
+import { ask, begun, COMING, install, TOO_OLD } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 
-test("an empty disk with an older release is told what to do, takes nothing, and joins with the newer one", () => {
+test("an empty disk with a release that is too old is told what to do, takes nothing, and joins with the newer one", () => {
   const w = begun(4, []);
   w.run(5000);
   const c = w.process("w-c");
@@ -25,10 +24,10 @@ test("an empty disk with an older release is told what to do, takes nothing, and
         told.push(`${effect.event.code}: ${effect.event.message}`);
     },
   });
-  c.release = FIRST;
+  c.release = TOO_OLD;
   w.start(c);
   w.run(20_000);
-  assert.match(told.join("\n"), /no_member: w-. refuses messages from .*w-c runs an older release/);
+  assert.match(told.join("\n"), /no_member: w-. refuses messages from .*w-c runs a release older than/);
   assert.equal(c.witness?.state.appliedIndex, 0);
   install(w, c, THIS_RELEASE);
   assert.ok(
@@ -39,46 +38,30 @@ test("an empty disk with an older release is told what to do, takes nothing, and
   );
 });
 
-/** Two sites whose services are probed by monitoring plugins. */
-function withPlugins(): ClusterConfig {
-  const probe = { kind: "exec", command: ["/bin/check"], expectExit: 0, alsoExpectExit: [1] } as const;
-  const [group] = twoSites().groups;
-  assert.ok(group !== undefined);
-  return twoSites({
-    sites: group.sites.map((at) => ({ ...at, targets: at.targets.map((one) => ({ ...one, probe })) })),
+test("a configuration waits for the witnesses that could not read it, and a warning names them", () => {
+  const document = { ...twoSites(), leaders: [witnessId("w-a")], version: 2 };
+  const w = begun(6, [COMING, COMING, THIS_RELEASE]);
+  const told: string[] = [];
+  w.watch({
+    onEffect: (_, effect) => {
+      if (effect.kind === "publish" && effect.event.kind === "warning") told.push(effect.event.message);
+    },
   });
-}
-
-const WAITING: readonly (readonly [string, ClusterConfig, Release, Release])[] = [
-  ["of a release to come", { ...twoSites(), leaders: [witnessId("w-a")] }, THIS_RELEASE, COMING],
-  ["with several exit codes of a probe", withPlugins(), FIRST, THIS_RELEASE],
-];
-for (const [what, changed, older, newer] of WAITING) {
-  test(`a configuration ${what} waits for the witnesses that could not read it, and a warning names them`, () => {
-    const document = { ...changed, version: 2 };
-    const w = begun(6, [newer, newer, older]);
-    const told: string[] = [];
-    w.watch({
-      onEffect: (_, effect) => {
-        if (effect.kind === "publish" && effect.event.kind === "warning") told.push(effect.event.message);
-      },
-    });
-    const inForce = (): boolean => w.processes.every(({ witness }) => witness?.state.config?.version === 2);
-    const [a, b, c] = w.processes as [Process, Process, Process];
-    // The last one gets the configuration with its release: the older one would not start with it.
-    for (const process of [a, b]) process.config = document;
-    for (const process of [a, b, c]) {
-      install(w, process, process.release);
-      w.run(5000);
-    }
-    w.runUntil(() => told.some((line) => line.includes("is not taken")), 60_000);
-    assert.match(
-      told.join("\n"),
-      /configuration .* is not used: .*an older release runs at w-c: upgrade it there/,
-    );
-    assert.equal(inForce(), false);
-    c.config = document;
-    install(w, c, newer);
-    assert.ok(w.runUntil(inForce, 20_000));
-  });
-}
+  const inForce = (): boolean => w.processes.every(({ witness }) => witness?.state.config?.version === 2);
+  const [a, b, c] = w.processes as [Process, Process, Process];
+  // The last one gets the configuration with its release: the older one would not start with it.
+  for (const process of [a, b]) process.config = document;
+  for (const process of [a, b, c]) {
+    install(w, process, process.release);
+    w.run(5000);
+  }
+  w.runUntil(() => told.some((line) => line.includes("is not taken")), 60_000);
+  assert.match(
+    told.join("\n"),
+    /configuration .* is not used: .*an older release runs at w-c: upgrade it there/,
+  );
+  assert.equal(inForce(), false);
+  c.config = document;
+  install(w, c, COMING);
+  assert.ok(w.runUntil(inForce, 20_000));
+});

@@ -4,10 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { watchReleases } from "../../sim/checks/releases.js";
 import { type Process, World } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import { LOG_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { ask, begun, COMING, FIRST, install } from "./log-version-fixture.js";
+import { ask, begun, COMING, install, TOO_OLD } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 
 /** The log versions of three witnesses that are all on this release, and all on the next one. */
@@ -33,44 +34,44 @@ test("a new cluster has the newest log version with its first configuration", ()
 });
 
 test("a rolling upgrade can be reverted until the last member has it, also by one that is down", () => {
-  const w = begun(2, [FIRST, FIRST, FIRST]);
+  const w = begun(2, []);
   const [a, b, c] = w.processes as [Process, Process, Process];
-  install(w, a, THIS_RELEASE);
-  install(w, b, THIS_RELEASE);
+  install(w, a, COMING);
+  install(w, b, COMING);
   w.run(20_000);
-  assert.equal(versions(w), "0,0,0");
-  install(w, a, FIRST);
-  w.run(20_000);
+  assert.equal(versions(w), NEWEST);
   install(w, a, THIS_RELEASE);
+  w.run(20_000);
+  install(w, a, COMING);
   w.run(1000);
   // Nobody knows with which release the last one will come back.
   w.crash(c);
   w.run(20_000);
-  assert.equal(versions(w), "0,0,0");
+  assert.equal(versions(w), `${LOG_VERSION},${LOG_VERSION},0`);
   assert.deepEqual(holdsUp(w), ["w-c not_heard"]);
   w.start(c);
   w.run(20_000);
-  assert.equal(versions(w), "0,0,0");
+  assert.equal(versions(w), NEWEST);
   if (c.witness?.leaderContactAgeMs(1e15) !== 0) assert.deepEqual(holdsUp(w), ["w-c older_release"]);
-  install(w, c, THIS_RELEASE);
-  assert.ok(w.runUntil(() => versions(w) === NEWEST, 20_000));
+  install(w, c, COMING);
+  assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
   assert.deepEqual(holdsUp(w), []);
 });
 
 test("a witness that goes back after the upgrade stops at the entry that it cannot read, and goes on with the newer release", () => {
-  const w = begun(3, []);
-  assert.ok(w.runUntil(() => versions(w) === NEWEST, 5000));
+  const w = begun(3, [COMING, COMING, COMING]);
+  assert.ok(w.runUntil(() => versions(w) === NEXT, 5000));
   const c = w.processes.find(({ witness }) => witness?.leaderContactAgeMs(1e15) !== 0);
   assert.ok(c !== undefined);
   const goBack = (): void => {
-    install(w, c, FIRST);
+    install(w, c, THIS_RELEASE);
     w.run(5000);
   };
   assert.throws(goBack, /command upgrade is of a newer release: install that one here too/);
   w.crash(c);
-  c.release = THIS_RELEASE;
+  c.release = COMING;
   w.start(c);
-  assert.ok(w.runUntil(() => versions(w) === NEWEST, 20_000));
+  assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
 });
 
 test("what not every member can read is refused with the names of those that cannot, and taken once all can", () => {
@@ -103,4 +104,52 @@ test("a new cluster may begin with a configuration that needs the newest log ver
   for (const process of w.processes) install(w, process, COMING);
   assert.ok(w.runUntil(() => w.processes.every(({ witness }) => witness?.state.config != null), 20_000));
   assert.equal(versions(w), NEXT);
+});
+
+/** Collects the witnesses' warnings. */
+function warningsIn(w: World): () => string {
+  const lines: string[] = [];
+  w.watch({
+    onEffect: ({ id }, effect) => {
+      if (effect.kind === "publish" && effect.event.kind === "warning")
+        lines.push(`${id}: ${effect.event.message}`);
+    },
+  });
+  return () => lines.join("\n");
+}
+
+function oldCluster(seed: number): readonly [World, Process, Process, Process] {
+  const w = begun(seed, [TOO_OLD, TOO_OLD, TOO_OLD]);
+  assert.ok(w.runUntil(() => w.processes[0]?.witness?.state.groups["shop"]?.routed != null, 20_000));
+  assert.equal(versions(w), "11,11,11");
+  return [w, ...(w.processes as [Process, Process, Process])];
+}
+
+test("an older log is raised before anything else is written, without waiting for a silent member", () => {
+  const [w, a, b] = oldCluster(8);
+  for (const process of w.processes) w.crash(process);
+  watchReleases(w);
+  for (const process of [a, b]) install(w, process, THIS_RELEASE);
+  assert.ok(w.runUntil(() => versions(w) === `${LOG_VERSION},${LOG_VERSION},0`, 20_000));
+  assert.equal(ask(w, HOLD).kind, "accepted");
+});
+
+test("a witness that is too old is refused by name, and its vote elects nobody", () => {
+  const [w, a, b, c] = oldCluster(9);
+  const warnings = warningsIn(w);
+  w.crash(b);
+  install(w, a, THIS_RELEASE);
+  w.run(20_000);
+  assert.deepEqual([a.witness?.context.role.leader, c.witness?.context.role.leader], [null, null]);
+  assert.equal(versions(w), "11,0,11");
+  assert.match(warnings(), /w-a: w-c runs a release older than \d/);
+  assert.match(warnings(), /w-c: w-a refuses messages from this witness: w-c runs a release older than/);
+});
+
+test("a witness that is upgraded alone leaves an older majority working, and says why it is out of date", () => {
+  const [w, a] = oldCluster(10);
+  install(w, a, THIS_RELEASE);
+  w.run(20_000);
+  assert.equal(ask(w, HOLD).kind, "accepted");
+  assert.match(JSON.stringify(a.witness?.status()), /the leader w-[bc] runs a release older than/);
 });

@@ -464,12 +464,11 @@ scenario("a rebooted host is not taken for a clone", (seed) => {
   assert.deepEqual([scene.group()?.agentFaults, scene.state.agentHosts?.["a-1"]?.copies], [undefined, []]);
 });
 
-scenario("two processes of an older release under one name are reported", (seed) => {
+scenario("a clone that was made with its memory is reported", (seed) => {
   const scene = new Scene(seed).begin();
-  for (const host of [scene.host("b-1"), cloneOf(scene, "b-1")]) {
-    host.kill();
-    host.isOlderInstalled = true;
-    host.start();
-  }
+  const clone = cloneOf(scene, "b-1");
+  clone.kill();
+  Object.defineProperty(clone, "id", { value: scene.host("b-1").id });
+  clone.start();
   assert.match(untilObstacle(scene, "agent_twice"), /two processes report as agent b-1, at .* and .*/);
 });

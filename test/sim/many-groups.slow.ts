@@ -126,6 +126,7 @@ test("a large view that is slow to arrive is not sent again and again", () => {
       kind: "message",
       from: leader.id,
       disk: leader.disk.id,
+      logVersion: leader.release.logVersion,
       message: { kind: "view_request", request },
     });
     world.run(50);

@@ -5,8 +5,6 @@ import { MoveOutages } from "../../sim/checks/move-outage.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads } from "../../sim/world.js";
 import type { DrainResult } from "../../src/cli/render/drain-site.js";
-import type { DrillResult } from "../../src/cli/render/drill.js";
-import { OUTAGE_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { movesOf } from "../../src/core/model/move.js";
 import { describeOutage } from "../../src/core/model/status/move-outage.js";
 import { cluster } from "../cli/simulated-cluster.js";
@@ -296,21 +294,6 @@ test("a leader that was paused during the failure counts from its last good prob
   const { kind, outage } = report().group.plan ?? assert.fail();
   assert.equal(kind, "failover");
   assert.ok((outage?.upToMs ?? 0) >= 3000 + TTL_MS, JSON.stringify(outage));
-});
-
-test("under an older log version, programs still get a number, and people no bound", async (context) => {
-  const { groups } = documentOf({ ...SMALL_CLUSTER, agents: 1 });
-  const more = { groups: groups.map((group) => ({ ...group, route: [] })) };
-  const { printed } = await cluster(context, {}, false, more, {
-    ...THIS_RELEASE,
-    logVersion: OUTAGE_VERSION - 1,
-  });
-  const { there, back }: DrillResult = JSON.parse(await printed("drill shop --json"));
-  const drained: DrainResult = JSON.parse(await printed("drain-site a --json"));
-  for (const move of [there, back, drained.groups[0]])
-    assert.deepEqual([typeof move?.outageMs, move?.outage], ["number", undefined]);
-  assert.match(await printed("drain-site a --back"), / unknown +moved\n/);
-  assert.match(await printed("drill shop"), /without service +unknown +unknown\n/);
 });
 
 test("a drain gives programs and people the stored figure", async (context) => {

@@ -4,18 +4,21 @@ import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
 import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault, ReleaseMove } from "../../sim/faults/faults.js";
-import { isFirstRelease } from "../../sim/releases.js";
+import { drawPlan } from "../../sim/random-plan.js";
+import { NEXT_RELEASE } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";
 import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
-import { playDrawn } from "./mixed-releases.js";
+import { TEST_SEED } from "../support/rotation.js";
+import { scaled } from "../support/scale.js";
 
-/** How many witnesses run the first release at the end, and which version each log has. */
+const [OLD, NEW] = [LOG_VERSION, LOG_VERSION + 1].map((version) => [version, version, version].join());
+
+/** How many witnesses are not upgraded at the end, and which version each log has. */
 function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): readonly [number, string] {
   const plan: Plan = {
     format: 1,
     seed: 1,
     cluster: SMALL_CLUSTER,
-    firstRelease: true,
     loss: 0,
     delayMs: [5, 15],
     diskMs: [0, 5],
@@ -29,7 +32,7 @@ function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): reado
     {
       attach: ({ processes }) => {
         seen = () => [
-          processes.filter(({ release }) => isFirstRelease(release)).length,
+          processes.filter(({ release }) => release !== NEXT_RELEASE).length,
           processes.map(({ witness }) => witness?.state.logVersion ?? 0).join(),
         ];
       },
@@ -39,15 +42,23 @@ function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): reado
   return seen();
 }
 
-test("clusters of two releases keep every promise under all faults", playDrawn);
-
-test("the log gets a new version when the last witness has the new release, and none while one may go back", () => {
-  assert.deepEqual(play(["on"]), [0, [LOG_VERSION, LOG_VERSION, LOG_VERSION].join()]);
-  assert.deepEqual(play(["on", "on", "back", "wait", "wait", "wait", "wait"])[1], "0,0,0");
+test("clusters of two releases keep every promise under all faults", () => {
+  for (let seed = TEST_SEED, left = scaled(8); left > 0; seed++) {
+    const plan = drawPlan(seed);
+    if (!plan.faults.some(({ kind }) => kind === "release")) continue;
+    left--;
+    const { violation } = runSimulation({ plan });
+    assert.equal(violation, null, `seed ${seed}: ${violation?.what}`);
+  }
 });
 
-test("a witness that is down while the others are upgraded comes back with the first release and goes on", () => {
+test("the log gets a new version when the last witness has the new release, and none while one may go back", () => {
+  assert.deepEqual(play(["on"]), [0, NEW]);
+  assert.deepEqual(play(["on", "on", "back", "wait", "wait", "wait", "wait"])[1], OLD);
+});
+
+test("a witness that is down while the others are upgraded comes back with its release and goes on", () => {
   const crash: Fault = { atMs: 1500, forMs: 10_000, kind: "crash", witness: "w-c" };
   const rest = Array.from({ length: 20 }, () => "wait" as const);
-  assert.deepEqual(play(["on", "on", ...rest], [crash]), [1, "0,0,0"]);
+  assert.deepEqual(play(["on", "on", ...rest], [crash]), [1, OLD]);
 });

@@ -1,10 +1,12 @@
 /**
  * The loop between core and world: order of effects, durability before words, and the end of a witness.
  */
+
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { logIndex, NO_NODE, nodeId, term, witnessId } from "../../src/core/base/ids.js";
+import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
 import { message } from "../../src/core/raft/raft.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import { Witness } from "../../src/core/witness/witness.js";
@@ -108,6 +110,7 @@ function fromPeer(s: Stage, type: "MsgVote" | "MsgHeartbeat"): void {
     kind: "message",
     from: witnessId("w-b"),
     disk: "disk-b",
+    logVersion: LOG_VERSION,
     message: { kind: "raft", message: sent },
   });
 }

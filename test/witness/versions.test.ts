@@ -5,11 +5,10 @@ import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
 import type { WitnessId } from "../../src/core/base/ids.js";
 import type { VersionMessage } from "../../src/core/model/config-change.js";
-import type { State } from "../../src/core/model/state.js";
 import { Versions } from "../../src/witness/config/versions.js";
 
 /** The witnesses of a running cluster; `sent` has all that they say to each other. */
-function cluster(change: (state: State) => State = (state) => state) {
+function cluster() {
   const world = new World({ seed: 3, config: documentOf(SMALL_CLUSTER), loss: 0, delayMs: [5, 15] });
   world.run(5000);
   const state = world.processes.find(leads)?.witness?.state;
@@ -21,7 +20,7 @@ function cluster(change: (state: State) => State = (state) => state) {
       sent.push(message);
       all.get(to)?.onMessage(id, message);
     };
-    all.set(id, new Versions(id, () => change(state), send));
+    all.set(id, new Versions(id, () => state, send));
   }
   return { all: [...all.values()], sent };
 }
@@ -34,10 +33,4 @@ test("witnesses that have announced their version are not asked for it", async (
     [1, 1, 1],
   );
   assert.deepEqual(sent, Array(6).fill({ kind: "config_version", version: 1, isQuestion: false }));
-});
-
-test("nothing is announced while a witness may run a release that cannot read it", () => {
-  const { all, sent } = cluster((state) => ({ ...state, logVersion: 4 }));
-  for (const versions of all) versions.announce();
-  assert.deepEqual(sent, []);
 });

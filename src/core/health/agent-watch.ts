@@ -289,7 +289,7 @@ export class AgentWatch {
 
   /**
    * Call this at each tick. Returns each agent that has reported a failure twice: when a fresh look at the other sites
-   * would count, and when any answer would. An older agent takes no such look.
+   * would count, and when any answer would.
    */
   takeFailed(monoMs: number): readonly TargetKey[] {
     const due: TargetKey[] = [];
@@ -420,8 +420,7 @@ function failsafeIn({ report, claims }: Heard, group: string): AgentFailsafe {
     ...(gate?.serving === null && gate.ungated !== true && { isShut: true as const }),
     isInWitness: report.inWitness === true,
   };
-  if (gate === undefined) return { ...facts, claim: "missing" };
-  if (own === undefined) return { ...facts, claim: "older" };
+  if (gate === undefined || own === undefined) return { ...facts, claim: "missing" };
   return { ...facts, claim: { floor: own.floor, isInUse: own.isInUse, answers: own.answers } };
 }
 

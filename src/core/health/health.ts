@@ -345,11 +345,6 @@ export class Detector {
     return claim === undefined ? null : claim.running !== undefined;
   }
 
-  ignoresStrict(agent: string, group: string): boolean {
-    const data = this.#agents.claimOf(agent, group)?.data;
-    return data !== undefined && data.knowsStrict !== true;
-  }
-
   /** An agent has reported directly to this witness, not through another one. */
   onAgentReport(report: AgentReport, nowMs: number): void {
     this.#passTo(nowMs);

@@ -145,8 +145,8 @@ export type Input =
       readonly from: WitnessId;
       /** The sender's disk, as claimed by the sender. */
       readonly disk: string;
-      /** The newest log version that the sender can read; absent: 0. */
-      readonly logVersion?: number;
+      /** The newest log version that the sender can read. */
+      readonly logVersion: number;
       readonly message: PeerMessage;
     }
   | { readonly kind: "persisted"; readonly write: number }

@@ -103,9 +103,10 @@ export class Leader {
 
   /** Proposes everything that is due, if this witness may propose. */
   reconcile(): void {
-    if (!this.#isDue || !this.isConfirmed || !this.#context.isReady || this.#context.isStopping) return;
+    if (!this.#isDue || !this.isConfirmed || !this.#context.hasCaughtUp || this.#context.isStopping) return;
     this.#isDue = false;
     const { agents, alerts, membership, leadershipTransfer } = this.#parts;
+    if (this.#context.isLogOutdated) return membership.upgrade.raiseOutdatedLog();
     const evaluated = this.reconciler.reconcile();
     agents.propose(evaluated);
     this.#holdTimers.update();

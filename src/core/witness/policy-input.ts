@@ -5,7 +5,6 @@ import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import type { Command, DecideCommand } from "../model/log/command.js";
-import { DOWN_SITE_VERSION, logVersionOf } from "../model/log/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { drainsOnlyRequests, rollbackSteps, stepsOf } from "../plan/plan.js";
@@ -47,12 +46,12 @@ export function policyInputOf(state: State, id: string, present: Present, seen?:
  * it. False until every member can read that in a decision.
  */
 export function leavesDownSite(
-  state: Pick<State, "config" | "groups" | "witnesses" | "logVersion">,
+  state: Pick<State, "config" | "groups" | "witnesses">,
   group: GroupConfig,
   from: SiteId | null,
 ): boolean {
   const { config, groups, witnesses } = state;
-  if (config === null || logVersionOf(state) < DOWN_SITE_VERSION) return false;
+  if (config === null) return false;
   // After a switch that failed half-way, the new site has the ticket while the traffic still goes to the old one.
   const left = from ?? lookup(groups, group.id)?.routed?.site;
   return [group, ...setOf(config, group.id)]

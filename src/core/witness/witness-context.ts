@@ -110,8 +110,18 @@ export class WitnessContext {
   }
 
   /** A leader that has applied an entry of its own term knows all that was decided before it. */
-  get isReady(): boolean {
+  get hasCaughtUp(): boolean {
     return this.isLeader && this.state.appliedTerm === this.role.term;
+  }
+
+  /** The log is older than any release that may run. A leader raises it, and does nothing else until then. */
+  get isLogOutdated(): boolean {
+    return logVersionOf(this.state) < this.release.oldestLogVersion;
+  }
+
+  /** This witness leads, and may decide. */
+  get isReady(): boolean {
+    return this.hasCaughtUp && !this.isLogOutdated;
   }
 
   /** Adds effects, after all that were added before. */

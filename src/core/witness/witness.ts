@@ -16,7 +16,6 @@ import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { lookup } from "../model/group.js";
-import { FAILSAFE_VERSION } from "../model/log/log-version.js";
 import type { State } from "../model/state.js";
 import { NO_GROUPS } from "../model/status/status-filter.js";
 import type { PolicyInput } from "../policy/policy.js";
@@ -198,7 +197,6 @@ export class Witness {
     const { detector, data, failureAges } = this.#observer;
     return {
       agents: detector.failsafesHeard(this.#context.monoMs),
-      olderWitnesses: this.#membership.upgrade.olderThan(FAILSAFE_VERSION),
       failingForMs: failureAges.all(),
       live: this.#alerts.clientStatuses.live(),
       data: Object.fromEntries(data.groups.map((group) => [group.id, data.statusOf(group)])),
@@ -401,14 +399,15 @@ export class Witness {
     this.#leader.onStalled();
   }
 
-  #onMessage({ from, disk, logVersion = 0, message }: Extract<Input, { kind: "message" }>): void {
+  #onMessage({ from, disk, logVersion, message }: Extract<Input, { kind: "message" }>): void {
     const context = this.#context;
     this.#membership.upgrade.onHeard(from, disk, logVersion);
     this.#reachability.onAnyMessage(from, disk);
     if (message.kind === "roll_call") return this.#reachability.onCalled(from);
     if (message.kind === "roll_call_answer") return this.#reachability.onAnswer(from, message);
     if (message.kind === "superseded") return this.#generations.onSuperseded(from, message.node);
-    if (message.kind === "raft") return this.#onRaft({ from, disk, logVersion }, message);
+    if (!this.#admitsRelease(from, logVersion, message)) return;
+    if (message.kind === "raft") return this.#onRaft({ from, disk }, message);
     if (message.kind === "refused" && message.code === "no_member") {
       this.#alerts.leaderAlarm.onRemoved();
       this.#freshness.onRemoved(from, message.message);
@@ -447,6 +446,14 @@ export class Witness {
       default:
         assertNever(message, "peer message");
     }
+  }
+
+  /** A witness that is too old still counts as alive for a takeover, so this comes after the roll call. */
+  #admitsRelease(from: WitnessId, logVersion: number, message: PeerMessage): boolean {
+    const why = this.#membership.upgrade.refuse(from, logVersion);
+    if (why !== null && message.kind === "raft" && isFromLeader(message.message))
+      this.#freshness.onRefusedLeader(why);
+    return why === null;
   }
 
   #onRaft(sender: Sender, sent: Extract<PeerMessage, { kind: "raft" }>): void {

@@ -1,6 +1,6 @@
 /**
- * The findings of a check travel as further lines in the message of an `ok` answer. A witness of release 0.2.0 ignores
- * that message, whereas any other code would make it refuse planned moves, even for a warning.
+ * The findings of a check travel as further lines in the message of an `ok` answer. Any other code would
+ * make a witness refuse planned moves, even for a warning.
  */
 import { FAULTS_MAX } from "../../core/model/status/readiness.js";
 import { HOST_MESSAGE_MAX } from "../../io/limits/host.js";

@@ -35,6 +35,7 @@ import {
   type GroupStop,
   type LeaveAnswer,
   type LeaveQuery,
+  refusalOfRelease,
   type WitnessFrame,
 } from "./wire/agent-stream.js";
 
@@ -81,8 +82,6 @@ interface KnownAgent {
   /** The newest report: copies and older ones of that incarnation are dropped. */
   incarnation: number;
   seq: number;
-  /** Its newest report shows a release that ignores `leaveQuery`. */
-  isOlder?: boolean;
   /** What it has sent to other agents, by kind and receiver. */
   readonly relayed: Map<string, Relayed>;
 }
@@ -100,7 +99,7 @@ export type AskToLeave = (
   agent: string,
   query: LeaveQuery,
   patience: Patience,
-) => Promise<LeaveAnswer | "silent" | "slow" | "older_release">;
+) => Promise<LeaveAnswer | "silent" | "slow">;
 
 /** All streams of agents to this witness. */
 export class AgentInbound {
@@ -142,7 +141,6 @@ export class AgentInbound {
   };
 
   readonly askToLeave: AskToLeave = async (agent, query, patience) => {
-    if (this.#known.get(agent)?.isOlder && this.#liveStreams(agent).length > 0) return "older_release";
     const { body } = await this.#ask(agent, (id) => ({ leaveQuery: { ...query, id } }), patience);
     if (body?.kind === "leave_answer") return body.answer;
     return this.#liveStreams(agent).length > 0 ? "slow" : "silent";
@@ -202,6 +200,8 @@ export class AgentInbound {
       const what = `this is witness ${quoted(self)}, the agent expects ${quoted(hello.to)}`;
       return { reason: "wrong_witness", what };
     }
+    const refusal = refusalOfRelease(hello);
+    if (refusal !== null) return refusal;
     const site = siteOf(hello.agent);
     if (site === null && this.#hasRoomFor(hello)) return null;
     if (site === null)
@@ -274,7 +274,6 @@ export class AgentInbound {
     if (found === undefined || (found.incarnation === report.incarnation && report.seq <= found.seq)) return;
     found.incarnation = report.incarnation;
     found.seq = report.seq;
-    found.isOlder = report.canLeave !== true;
     this.options.onReport(report);
   }
 }
@@ -405,10 +404,11 @@ class InboundAgentStream {
     return { checkedPorts: { groups: portsOfAgent(config, this.#hello.agent).slice(0, AGENT_GROUPS_MAX) } };
   }
 
-  #greeting(): Pick<WitnessFrame, "tlsRequired" | "stops" | "unlisted"> {
+  #greeting(): Pick<WitnessFrame, "tlsRequired" | "stops" | "unlisted" | "checkedPorts"> {
     const { tlsRequired, stopsOf } = this.#inbound.options;
     const stops = (this.#hello?.incarnation === 0 && stopsOf?.(this.#hello.agent)) || [];
-    return { tlsRequired, stops, ...(this.isUnlisted && { unlisted: true }) };
+    // An agent refuses a witness whose first answer lacks `checkedPorts` (agent-link.ts).
+    return { tlsRequired, stops, checkedPorts: { groups: [] }, ...(this.isUnlisted && { unlisted: true }) };
   }
 
   /** An agent that has been added meanwhile must be at the site that lists it. */

@@ -8,7 +8,7 @@ import { FIRST_FRAME_BYTES } from "../../io/limits/tcp-ports.js";
 import type { StructuredLog } from "../../io/log/levels.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { ConnectionPool } from "./connection-pool.js";
-import { refusalReason } from "./errors.js";
+import { REFUSAL_REASONS, refusalReason } from "./errors.js";
 import type { Connection, ConnectionEnd, ConnectionOptions } from "./grpc/connection.js";
 import type { RateLimitedLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
@@ -17,9 +17,10 @@ import {
   type AgentHello,
   decodeWitnessFrame,
   encodeAgentFrame,
+  tooOld,
   type WitnessFrame,
 } from "./wire/agent-stream.js";
-import { NODE_VERSIONS } from "./wire/frame.js";
+import { type Decoded, NODE_VERSIONS } from "./wire/frame.js";
 
 /** Room for forty CAs; a longer list could make the hello too large to be accepted. */
 const TRUSTS_CHARS = FIRST_FRAME_BYTES / 2;
@@ -55,6 +56,8 @@ export interface LinkContact {
   readonly rttMs: number | null;
   /** Why the last connection ended; null: none has ended since the link came up. */
   readonly trouble: string | null;
+  /** The witness is refused for its release. */
+  readonly isTooOld?: true;
 }
 
 interface Newest {
@@ -77,6 +80,7 @@ export class AgentLink {
   readonly #newest = new Map<string, Newest>();
   #lastAckMs: number | null = null;
   #trouble: string | null = null;
+  #isTooOld = false;
   /** Null until the first state change is logged. */
   #wasUp: boolean | null = null;
 
@@ -90,11 +94,7 @@ export class AgentLink {
       {
         method: {
           ...options.method,
-          readAnswer: (bytes, isTls) => {
-            const answer = decodeWitnessFrame(bytes);
-            if (answer.kind === "ok") options.onFrame(answer.value, isTls);
-            return answer;
-          },
+          readAnswer: (...answer) => this.#onAnswer(...answer),
         },
         hello: (credentials) => {
           const trusts = credentials?.trusts.join(" ") ?? "";
@@ -141,7 +141,13 @@ export class AgentLink {
   }
 
   contact(nowMs: number): LinkContact {
-    return { isUp: this.#isUp(nowMs), rttMs: this.#pool.roundTrips().rttMs, trouble: this.#trouble };
+    const { rttMs } = this.#pool.roundTrips();
+    return {
+      isUp: this.#isUp(nowMs),
+      rttMs,
+      trouble: this.#trouble,
+      ...(this.#isTooOld && { isTooOld: true }),
+    };
   }
 
   close(reason: string): void {
@@ -169,9 +175,32 @@ export class AgentLink {
       }
   }
 
+  /** Witnesses before the previous release send no `checkedPorts` in their first answer. */
+  #onAnswer(bytes: Uint8Array, isTls: boolean, isFirst: boolean): Decoded<WitnessFrame> {
+    const { kind, peer, onFrame } = this.#options;
+    const answer = decodeWitnessFrame(bytes);
+    if (answer.kind !== "ok") return answer;
+    if (isFirst && kind === "witness") {
+      this.#isTooOld = answer.value.checkedPorts === undefined;
+      if (this.#isTooOld) return { kind: "refused", unreadable: false, reason: tooOld(kind, peer) };
+    }
+    onFrame(answer.value, isTls);
+    return answer;
+  }
+
   #onLost(address: string, end: ConnectionEnd): void {
     const { quiet, log } = this.#context;
     const { kind, peer } = this.#options;
+    if (this.#isTooOld) {
+      const reason = "older_protocol";
+      this.#trouble = `${address}: ${reason}: ${tooOld(kind, peer)}`;
+      quiet.warn(
+        `too old ${peer}`,
+        { peer, address, reason },
+        `${tooOld(kind, peer)}: ${REFUSAL_REASONS[reason]}`,
+      );
+      return;
+    }
     if (end.kind === "refused") {
       this.#trouble = `${address}: ${end.details}`;
       const reason = refusalReason(end.details) ?? "other";

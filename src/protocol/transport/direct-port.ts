@@ -24,6 +24,7 @@ import {
   DIRECT_STREAM_PATH,
   decodeAgentFrame,
   encodeWitnessFrame,
+  refusalOfRelease,
 } from "./wire/agent-stream.js";
 
 type PortOptions = DirectOptions & { readonly listen: HostPort };
@@ -151,7 +152,9 @@ export class DirectPort {
     const what = `this is agent ${agent} of cluster ${cluster}`;
     if (hello.protocol > AGENT_PROTOCOL)
       return { reason: "malformed", what: `${what}, which does not know protocol ${hello.protocol}` };
-    return hello.cluster === cluster && hello.to === agent ? null : { reason: "wrong_agent", what };
+    return hello.cluster === cluster && hello.to === agent
+      ? refusalOfRelease(hello)
+      : { reason: "wrong_agent", what };
   }
 
   #join(caller: Caller, agent: string): void {

@@ -80,7 +80,8 @@ export const REFUSAL_REASONS = {
     "the configuration has no such agent at that site; add it to `agents` of the site, or correct the agent's own file",
   newer_protocol:
     "the other side runs a newer release that this witness does not understand; upgrade this witness",
-  older_protocol: "the other side runs a release that is too old; upgrade it",
+  older_protocol:
+    "a process is older than the previous release, so it cannot run beside this one; upgrade it",
   tls_required:
     "TLS is required here; copy the certificates to the side that lacks them, and add `tls` to a witness's configuration",
   wrong_certificate:

@@ -9,8 +9,6 @@ import type { MembersMessage } from "../../core/model/members.js";
 import { adminMethod } from "../../protocol/admin/proto.js";
 import { membersReport } from "../../protocol/admin/wire-members.js";
 
-/** From this log version on, every witness can read these messages. */
-const SINCE_VERSION = 13;
 const TIMEOUT_MS = 1000;
 
 type Send = (to: WitnessId, message: MembersMessage) => void;
@@ -27,8 +25,8 @@ export class LeaderMembers {
 
   /** The leader's report, or `own` if no readable one arrives in time. */
   async fetch(own: MembersReport): Promise<MembersReport> {
-    const { leader, witness, logVersion } = own;
-    if (leader === null || leader === witness || logVersion < SINCE_VERSION) return own;
+    const { leader, witness } = own;
+    if (leader === null || leader === witness) return own;
     const id = randomUUID();
     try {
       const bytes = await new Promise<Uint8Array>((resolve, reject) => {

@@ -1,10 +1,9 @@
 /** The preview of `pointsman leave`. Any witness can give it, because every agent is connected to all of them. */
-import { type AdminRequest, type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
+import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
 import { siteInGroup } from "../../core/model/agents/lease.js";
 import { anyGroup, type HostLeavePlan, leaveOf, roleIn } from "../../core/model/agents/leave.js";
 import { type ClusterConfig, findGroup } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
-import { LEAVE_VERSION, logVersionOf } from "../../core/model/log/log-version.js";
 import type { State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import { setOf } from "../../core/model/together.js";
@@ -28,10 +27,7 @@ interface Backend {
 /** Maximum wait for an agent to inspect its host. */
 const ANSWER_MS = 25_000;
 
-const OBSTACLES = {
-  older_release: "the agent runs an older release: upgrade it first",
-  slow: `the agent did not answer within ${ANSWER_MS / 1000} s: see its log, or name fewer groups`,
-} as const;
+const TOO_SLOW = `the agent did not answer within ${ANSWER_MS / 1000} s: see its log, or name fewer groups`;
 
 export async function planLeave(
   backend: Backend,
@@ -47,11 +43,6 @@ export async function planLeave(
     Object.hasOwn(state.groups, id) || anyGroup(state, id)?.leave !== undefined;
   const unknown = query.groups.find((id) => !isKnown(id));
   if (config === null || unknown !== undefined) return unknownGroup(config, unknown ?? "");
-  if (logVersionOf(state) < LEAVE_VERSION)
-    return refuse(
-      "older_release",
-      "`leave` works only once all witnesses are upgraded: see `pointsman members`",
-    );
   const groups = previewGroups(state, config, query.groups);
   const refusal = leaveRefusal(state, groups);
   if (refusal !== null) return refusal;
@@ -98,7 +89,7 @@ async function previewAgent(
 ): Promise<AgentLeavePreview> {
   const answer = (await askToLeave?.(agent, query, { timeoutMs: ANSWER_MS, signal })) ?? "silent";
   if (typeof answer !== "string") return { agent, isSilent: false, plans: answer.plans };
-  const obstacles = answer === "silent" ? [] : [OBSTACLES[answer]];
+  const obstacles = answer === "silent" ? [] : [TOO_SLOW];
   const plans = query.departures.map(
     ({ group, role }): HostLeavePlan => ({ group, role, steps: [], settings: [], warnings: [], obstacles }),
   );

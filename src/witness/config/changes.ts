@@ -13,7 +13,6 @@ import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/mode
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
 import { describeNoSync } from "../../core/model/database/text.js";
 import { lookup } from "../../core/model/group.js";
-import { CONFIG_CHANGES_VERSION, logVersionOf } from "../../core/model/log/log-version.js";
 import type { Discovery } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
 import type { SessionKey } from "../../core/model/state.js";
@@ -172,9 +171,7 @@ export class ConfigChanges implements ConfigBackend {
     const write = { kind: "config_adopt", source, version, text: "", by, reason } as const;
     const early = this.#answerOf(session) ?? adoptRefusal(state, write);
     if (early !== null) return early;
-    // The core says which members have to be upgraded first.
-    if (source === "files" || logVersionOf(state) < CONFIG_CHANGES_VERSION)
-      return this.#write(write, session, signal);
+    if (source === "files") return this.#write(write, session, signal);
     const document = this.#documentOf(state, version);
     if (document === null)
       return refuse(

@@ -8,11 +8,6 @@ import type { Refusal } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import type { TrialAnswer, TrialFinding, TrialRequest } from "../../core/model/config-change.js";
 import { lookup } from "../../core/model/group.js";
-import {
-  CONFIG_CHANGES_VERSION,
-  logVersionOf,
-  NOTIFY_TESTS_VERSION,
-} from "../../core/model/log/log-version.js";
 import type { NotifyTestReport } from "../../core/model/notify.js";
 import type { State } from "../../core/model/state.js";
 import { TRIAL_MS_MAX, TRIALS_MAX } from "../../io/limits/peers.js";
@@ -70,8 +65,7 @@ export class Trials {
   /** Sends test messages from this witness and, if asked, from the others. */
   async testNotify({ everyWitness, ...test }: NotifyTestQuery): Promise<NotifyTestReport | Refusal> {
     const { self, state, testHere } = this.#options;
-    const all =
-      everyWitness && logVersionOf(state()) >= NOTIFY_TESTS_VERSION ? (state().config?.witnesses ?? []) : [];
+    const all = everyWitness ? (state().config?.witnesses ?? []) : [];
     const others = all
       .filter(({ id }) => id !== self)
       .map(async ({ id: witness }) => {
@@ -109,8 +103,6 @@ export class Trials {
 
   #ask(witness: WitnessId, id: string, task: Task): Promise<readonly TrialFinding[] | null> {
     const { send, state } = this.#options;
-    // An older release cannot parse the request.
-    if (logVersionOf(state()) < CONFIG_CHANGES_VERSION) return Promise.resolve(null);
     const key = `${witness} ${id}`;
     const limitMs = task.test === undefined ? TRIAL_MS_MAX : TEST_MS_MAX;
     return new Promise((resolve) => {

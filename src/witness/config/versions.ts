@@ -2,7 +2,6 @@
 import type { WitnessId } from "../../core/base/ids.js";
 import type { VersionMessage } from "../../core/model/config-change.js";
 import { lookup } from "../../core/model/group.js";
-import { CONFIG_CHANGES_VERSION, logVersionOf } from "../../core/model/log/log-version.js";
 import type { State } from "../../core/model/state.js";
 
 /** How long to wait for an answer; a later one counts towards the next query. Unit: ms. */
@@ -33,9 +32,7 @@ export class Versions {
     const { witnesses = [], version = 0 } = state.config ?? {};
     this.#heard.set(this.#self, version);
     const isBehind = (witness: WitnessId): boolean => (this.#heard.get(witness) ?? 0) < version;
-    // An older release cannot parse the query.
-    const asked =
-      logVersionOf(state) < CONFIG_CHANGES_VERSION ? [] : witnesses.map(({ id }) => id).filter(isBehind);
+    const asked = witnesses.map(({ id }) => id).filter(isBehind);
     for (const to of asked) this.#send(to, { kind: "config_version", version, isQuestion: true });
     const awaited = asked.filter((witness) => lookup(state.witnesses, witness)?.stale === false);
     await new Promise<void>((resolve) => {
@@ -59,7 +56,7 @@ export class Versions {
   announce(): void {
     this.#changedAtMs = performance.now();
     const state = this.#state();
-    if (state.config === null || logVersionOf(state) < CONFIG_CHANGES_VERSION) return;
+    if (state.config === null) return;
     const { witnesses, version } = state.config;
     for (const { id } of witnesses)
       if (id !== this.#self) this.#send(id, { kind: "config_version", version, isQuestion: false });

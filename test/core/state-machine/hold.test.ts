@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, term } from "../../../src/core/base/ids.js";
-import { HOLD_TIMES_VERSION } from "../../../src/core/model/log/log-version.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import { indexAfterRestore, restoredState } from "../../../src/core/state-machine/restore.js";
 import { formatHold } from "../../../src/text/hold.js";
 import { A, B, config, DONE, decideCommand, group, LEADER, type Log, withPrimary } from "../model/fixture.js";
@@ -17,7 +17,7 @@ function upgraded(document = config()): Log {
   const log = withPrimary(document);
   log.must({
     kind: "upgrade",
-    version: HOLD_TIMES_VERSION,
+    version: LOG_VERSION,
     nodes: log.state.members.map(({ node }) => node),
   });
   return log;

@@ -1,12 +1,14 @@
 /**
  * One witness between inputs and effects: what leaves it, in which order, and what it refuses.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, NO_NODE, nodeId, siteId, term, witnessId } from "../../../src/core/base/ids.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import type { Command } from "../../../src/core/model/log/command.js";
 import { encodeEnvelope } from "../../../src/core/model/log/command-codec.js";
+import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import { type Entry, type Message, message } from "../../../src/core/raft/raft.js";
 import type { Effect, Input, PeerMessage } from "../../../src/core/witness/contract.js";
 import { Witness } from "../../../src/core/witness/witness.js";
@@ -65,7 +67,13 @@ class Hand {
   }
 
   hear(heard: PeerMessage, from = PEER): Effect[] {
-    return this.step({ kind: "message", from, disk: `disk of ${from}`, message: heard });
+    return this.step({
+      kind: "message",
+      from,
+      disk: `disk of ${from}`,
+      logVersion: LOG_VERSION,
+      message: heard,
+    });
   }
 
   raft(fields: Partial<Message> & Pick<Message, "type">): Effect[] {
@@ -516,6 +524,7 @@ test("an entry that arrives just before the witness gets a new node id is still 
   };
   const fromLeader = (fields: Partial<Message> & Pick<Message, "type" | "to">): Input => ({
     kind: "message",
+    logVersion: LOG_VERSION,
     from: PEER,
     disk: `disk of ${PEER}`,
     message: { kind: "raft", message: message({ from: nodeId(2), term: now, ...fields }) },

@@ -54,7 +54,7 @@ function failing(log = calm()): Log {
 }
 
 function viewOf({ state, nowMs }: Log, move: number | null = null, clients?: ClientStatus): GroupView {
-  const liveStatus = { agents: {}, olderWitnesses: [], live: { shop: { ...(clients && { clients }) } } };
+  const liveStatus = { agents: {}, live: { shop: { ...(clients && { clients }) } } };
   const explanation = explain(state, "shop", { nowMs, heard: [], liveStatus }, null) ?? assert.fail();
   const view = groupView({ state, explanation, nowMs, nowWallMs: 1.7e12 + nowMs, epoch: move });
   return typeof view === "string" ? assert.fail(view) : view;

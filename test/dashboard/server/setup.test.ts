@@ -105,7 +105,7 @@ test("the shut gate of an observed group is in the list and on the group's page 
   const { state, nowMs } = log;
   const watch = new AgentWatch();
   watch.evaluate(state.config ?? assert.fail(), 0);
-  let liveStatus: LiveStatus = { agents: {}, olderWitnesses: [] };
+  let liveStatus: LiveStatus = { agents: {} };
   const rows = new Rows({
     state: () => state,
     heard: (id) => liveStatus.agents[id],

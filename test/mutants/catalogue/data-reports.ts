@@ -85,7 +85,7 @@ export const DATA_REPORTS: readonly Mutant[] = [
     "a copy onto an empty disk passes for proof that a failover lost nothing",
     TOLD,
     "proves nothing",
-    witness("leases/data-records", "(isKept || ", "(true || "),
+    witness("leases/data-records", "return isKept || ", "return true || "),
   ),
   restartBug(
     "Z93",

@@ -210,26 +210,6 @@ export const FAILSAFE: readonly Mutant[] = [
     ],
   },
   {
-    id: "S22",
-    what: "F6: any report of an older release ends a failsafe membership",
-    ...FENCED,
-    scenario: fence("a late report"),
-    edits: [
-      witness(
-        "leases/former-members",
-        'ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null',
-        "firstAtMonoMs",
-      ),
-    ],
-  },
-  {
-    id: "S23",
-    what: "F6: an older release never ends a failsafe membership",
-    ...STUCK,
-    scenario: fence("was downgraded"),
-    edits: [witness("leases/former-members", "released >= ticket.epoch", "false")],
-  },
-  {
     id: "S24",
     what: "F6: the wait for a failsafe membership has the drift's sign turned round",
     ...FENCED,
@@ -465,9 +445,9 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S50",
-    what: "F9: an older release blocks a restored cluster",
+    what: "F9: an agent without the group blocks a restored cluster",
     ...STUCK,
-    scenario: recovery("older release"),
+    scenario: recovery("no longer has the group"),
     edits: [witness("leases/former-members", "return firstAtMonoMs;", "return null;")],
   },
   {
@@ -573,7 +553,7 @@ export const FAILSAFE: readonly Mutant[] = [
     id: "S64",
     what: "F10: a missing time counts as a long one",
     ...FENCED,
-    scenario: election("which is of an older release"),
+    scenario: election("which sends no quiet time"),
     edits: [witness("witness", "quietMs = 0", "quietMs = 1e9")],
   },
   {

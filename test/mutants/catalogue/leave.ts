@@ -89,7 +89,11 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "a leave hides an agent that is ahead",
     "Stuck",
     "a-1 has seen epoch 2002",
-    witness("leases/agent-faults", " && logVersionOf(state) < REMOVED_GROUPS_VERSION", ""),
+    witness(
+      "leases/agent-faults",
+      "if (group === undefined || (reporting",
+      "if (group === undefined || current.leave || (reporting",
+    ),
   ],
   [
     "a standby that never returns keeps the primary's agent from cleaning up",

@@ -16,7 +16,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "each change of an opinion is sent by itself",
     from: OWN,
     breaks: "S8 Cost",
-    edits: [witness("views/view-exchange", " || this.#context.monoMs === this.#changedAtMonoMs", "")],
+    edits: [witness("views/view-exchange", " && this.#context.monoMs !== this.#changedAtMonoMs", "")],
   },
   {
     id: "G3",

@@ -54,4 +54,17 @@ export const UPGRADES: readonly Mutant[] = [
       ),
     ],
   },
+  {
+    id: "U5",
+    what: "a leader goes on deciding while it raises an outdated log",
+    from: OWN,
+    breaks: "S9 LogIsRaisedFirst",
+    edits: [
+      witness(
+        "leader",
+        "return membership.upgrade.raiseOutdatedLog();",
+        "membership.upgrade.raiseOutdatedLog();",
+      ),
+    ],
+  },
 ];

@@ -4,6 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import { Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import { epoch, logIndex, witnessId } from "../../../src/core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../../src/core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../../src/core/model/agents/failsafe.js";
@@ -205,7 +207,15 @@ test("an unlisted agent cannot ask for promises through a witness until it is li
   reporting(t, one, "b-1", { site: "b", onMessage: (message) => void got.push(message) });
   await hears(one, "b-1");
   const { stream } = openStream(t, one.member.transport.ports[0] ?? 0, {}, AGENT_STREAM_PATH);
-  const hello = { protocol: 1, cluster: "test", agent: "c-1", site: "a", to: "w1", incarnation: 7 };
+  const hello = {
+    protocol: 1,
+    cluster: "test",
+    agent: "c-1",
+    site: "a",
+    to: "w1",
+    incarnation: 7,
+    node: "20.0.0",
+  };
   const ask = (seq: number): void => {
     const message = { kind: "ask", from: "c-1", to: "b-1", incarnation: 7, seq, asks: [] } as const;
     stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "panel_message", message } }));
@@ -257,7 +267,15 @@ test("a report that speaks for another agent than its stream ends the stream", a
   const one = await witness(t, 1);
   const port = one.member.transport.ports[0] ?? 0;
   const { stream, end } = openStream(t, port, {}, AGENT_STREAM_PATH);
-  const hello = { protocol: 1, cluster: "test", agent: "a-1", site: "a", to: "w1", incarnation: 7 };
+  const hello = {
+    protocol: 1,
+    cluster: "test",
+    agent: "a-1",
+    site: "a",
+    to: "w1",
+    incarnation: 7,
+    node: "20.0.0",
+  };
   stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "hello", hello } }));
   stream.write(encodeAgentFrame({ sentMs: 2, body: { kind: "report", report: report(1) } }));
   stream.write(
@@ -269,6 +287,43 @@ test("a report that speaks for another agent than its stream ends the stream", a
     one.reports.map(({ seq }) => seq),
     [1],
   );
+});
+
+test("an agent from before the previous release is refused by name, and its report is dropped", async (t) => {
+  const one = await witness(t, 1);
+  const { stream, end } = openStream(t, one.member.transport.ports[0] ?? 0, {}, AGENT_STREAM_PATH);
+  const hello = { protocol: 1, cluster: "test", agent: "a-1", site: "a", to: "w1", incarnation: 7 };
+  stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "hello", hello } }));
+  stream.write(encodeAgentFrame({ sentMs: 2, body: { kind: "report", report: report(1) } }));
+  await until("the refusal", () => end.error !== null);
+  assert.match(
+    end.error?.details ?? "",
+    /^older_protocol: agent "a-1" runs a release older than .*upgrade it/,
+  );
+  assert.match(one.refusals[0]?.why ?? "", /older_protocol.*upgrade it/);
+  assert.deepEqual(one.reports, []);
+});
+
+test("a witness from before the previous release is refused by name, and its reply is dropped", async (t) => {
+  const server = new Server();
+  const bytes = (value: Buffer): Buffer => value;
+  server.register(
+    AGENT_STREAM_PATH,
+    (call: ServerDuplexStream<Buffer, Buffer>) =>
+      call.once("data", () => call.write(encodeWitnessFrame({ frames: 1, heldMs: 0, reply: reply(1) }))),
+    bytes,
+    bytes,
+    "bidi",
+  );
+  const port = await promisify(server.bindAsync.bind(server))(
+    "127.0.0.1:0",
+    ServerCredentials.createInsecure(),
+  );
+  t.after(() => server.forceShutdown());
+  const a = agent(t, { w1: `127.0.0.1:${port}` });
+  await logs(a, /witness "w1" runs a release older than .*upgrade it/);
+  const [{ isUp, isTooOld } = assert.fail()] = a.transport.contacts();
+  assert.deepEqual([isUp, isTooOld, a.replies], [false, true, []]);
 });
 
 test("bytes that are no frame end the stream, and the honest agent is served on", async (t) => {

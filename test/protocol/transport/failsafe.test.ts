@@ -105,7 +105,7 @@ async function logs({ log }: Agent, words: RegExp): Promise<void> {
 /** Opens a stream as agent a, and writes these messages. */
 function write(t: TestContext, port: number, to: "w1" | "b", messages: readonly FailsafeMessage[]) {
   const { stream, end } = openStream(t, port, {}, to === "b" ? DIRECT_STREAM_PATH : AGENT_STREAM_PATH);
-  const hello = { protocol: 1, cluster: "test", agent: "a", site: "a", to, incarnation: 7 };
+  const hello = { protocol: 1, cluster: "test", agent: "a", site: "a", to, incarnation: 7, node: "20.0.0" };
   stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "hello", hello } }));
   for (const message of messages)
     stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "panel_message", message } }));

@@ -5,20 +5,14 @@ import { witnessId } from "../../../src/core/base/ids.js";
 import { LeaderMembers } from "../../../src/witness/admin/leader-members.js";
 import { MEMBERS_REPORT } from "./samples.js";
 
-const OWN = { ...MEMBERS_REPORT, witness: witnessId("w1"), logVersion: 13 };
+const OWN = { ...MEMBERS_REPORT, witness: witnessId("w1") };
 
-test("a leader that may run an older release is not asked, and a silent one is not waited for", async (t) => {
+test("a silent leader is not waited for", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  for (const [logVersion, expected] of [
-    [12, []],
-    [13, [OWN.leader]],
-  ] as const) {
-    const asked: string[] = [];
-    const own = { ...OWN, logVersion };
-    const fetched = new LeaderMembers((to) => asked.push(to), assert.fail).fetch(own);
-    t.mock.timers.tick(1000);
-    assert.deepEqual([await fetched, asked], [own, expected]);
-  }
+  const asked: string[] = [];
+  const fetched = new LeaderMembers((to) => asked.push(to), assert.fail).fetch(OWN);
+  t.mock.timers.tick(1000);
+  assert.deepEqual([await fetched, asked], [OWN, [OWN.leader]]);
 });
 
 test("a damaged report from the leader is not passed on", async () => {

@@ -2,9 +2,7 @@
  * Decides which of the kernel's gates a new process keeps open (docs/internals/protocol.md, F7).
  *
  * A group's gate is adopted if it still admits traffic and the group has the resources that the gate was built
- * for. The table itself identifies these resources: it carries a fingerprint of each group. A table of release 0.2.0
- * has none, so there the guarded addresses are compared. That is enough for safety, because an open gate stands for the
- * group's lease whatever is behind it; only an address that loses its guard could serve without one.
+ * for. The table itself identifies these resources: it carries a fingerprint of each group.
  *
  * A saved firewall brings a table back with its timers restarted, so the table also names its boot.
  */
@@ -15,8 +13,6 @@ import type { Slot } from "../../../core/agent/contract.js";
 import { plain } from "../addresses/neighbours.js";
 import type { GateListing, GuardedAddress } from "./gate-listing.js";
 import type { GateRules } from "./gate-rules.js";
-
-const BOOT_MARK = "boot_";
 
 /** A gate that stays open across the restart. */
 export interface AdoptedGate {
@@ -42,15 +38,10 @@ export function adoptionOf(
   const wanted = new Map(groups.map((group) => [group.group, group]));
   const openGates = new Map<string, AdoptedGate>();
   const outdated = new Map<string, readonly GuardedAddress[]>();
-  // Releases up to 0.4.0 name no boot.
-  const isSaved = [...(listing.fingerprints ?? [])].some(
-    (one) => one.startsWith(BOOT_MARK) && one !== bootMark(),
-  );
+  const isSaved = listing.fingerprints?.has(bootMark()) !== true;
   for (const [name, { addresses, opening }] of listing.groups) {
     const group = wanted.get(name);
-    const isSame =
-      group !== undefined &&
-      (listing.fingerprints?.has(groupFingerprint(group)) ?? places(addresses) === places(group.addresses));
+    const isSame = group !== undefined && listing.fingerprints?.has(groupFingerprint(group)) === true;
     if (!isSame) outdated.set(name, addresses);
     if (!isSame || isSaved || opening === null) continue;
     const untilWallMs = opening.untilWallMs ?? at.wallMs + opening.timerMs;
@@ -88,11 +79,7 @@ function groupFingerprint({ group, addresses, keepalived, ports, routes }: Group
 }
 
 function bootMark(): string {
-  return BOOT_MARK + digest(readFileSync("/proc/sys/kernel/random/boot_id", "utf8"));
-}
-
-function places(addresses: readonly GuardedAddress[]): string {
-  return String(addresses.map((one) => `${plain(one.address)} ${one.interface}`).sort());
+  return `boot_${digest(readFileSync("/proc/sys/kernel/random/boot_id", "utf8"))}`;
 }
 
 function digest(value: unknown): string {

@@ -81,7 +81,7 @@ export function removedHolders(group: GroupConfig, { ticket }: GroupState): read
 
 /**
  * `other`: a rebooted or replaced host, or a copy; only time can tell. `unconfirmed`: another machine with a database,
- * for which only a person can tell. An older release names no host, and counts.
+ * for which only a person can tell. An agent that cannot name its host counts.
  */
 export function hostStatusOf(
   { agentHosts = {} }: Pick<State, "agentHosts">,

@@ -31,25 +31,25 @@ export interface AgentReport {
    * The hardware addresses of its host, separated by spaces; empty: it has no virtual address. Absent: not reported.
    */
   readonly hardware?: string;
-  /** One for each group; absent: the agent runs a release without the failsafe, or has no group. */
+  /** One for each group; absent: it has no group. */
   readonly failsafe?: readonly FailsafeReport[];
   /** Where it listens for other agents, as host:port; absent: nowhere. */
   readonly address?: string;
   /** True: it runs in the process of a witness, and stops with it. */
   readonly inWitness?: boolean;
-  /** Names the running kernel that holds its gates: a reboot or a clone changes it. Absent: an older release. */
+  /** Names the running kernel that holds its gates: a reboot or a clone changes it. Absent: unknown. */
   readonly host?: string;
-  /** What its machine keeps across a reboot, and a clone lacks, such as "ip 10.1.0.10". Absent: an older release. */
+  /** What its machine keeps across a reboot, and a clone lacks, such as "ip 10.1.0.10". Absent: nothing. */
   readonly machineIds?: readonly string[];
   /** The IP address that it connected from, added by the witness that received the report. Only for people. */
   readonly remote?: string;
-  /** It drops replies from before this entry of the log. Absent: an older release. */
+  /** It drops replies from before this entry of the log. Absent: it shuts down, and no leader has answered it. */
   readonly heardIndex?: LogIndex;
-  /** The agent's clock. It runs during suspend, and a restart may reset it. Absent: an older release. */
+  /** The agent's clock. It runs during suspend, and a restart may reset it. */
   readonly clockMs?: number;
   /** Added by a witness that relays the report while it is short of CPU, or soon after. */
   readonly isRelayShortOfCpu?: boolean;
-  /** Absent: an older release, which ignores an order to leave. */
+  /** Always true, and read only by witnesses of 0.5.0. */
   readonly canLeave?: boolean;
   /** The groups that have left this host, or have begun to. Absent: none. */
   readonly left?: readonly DepartureReport[];
@@ -89,7 +89,7 @@ export interface AgentGroupReport {
   /** When the gate first opened under its last epoch, and when it last shut. Absent: not recently. */
   readonly opened?: GateChange;
   readonly shut?: GateChange;
-  /** Grows whenever a witness's prompt finds the watched processes running. Absent: never, or an older release. */
+  /** Grows whenever a witness's prompt finds the watched processes running. Absent: never. */
   readonly looks?: number;
 }
 

@@ -32,16 +32,14 @@ export interface AgentFailsafe {
   /** Its gate blocks the traffic. An agent that neither serves nor blocks lets traffic pass without a lease. */
   readonly isShut?: true;
   readonly isInWitness: boolean;
-  /** `older`: its release has no failsafe. `missing`: the group is not in its file. */
-  readonly claim: Pick<FailsafeReport, "floor" | "isInUse" | "answers"> | "older" | "missing";
+  /** `missing`: the group is not in its file. */
+  readonly claim: Pick<FailsafeReport, "floor" | "isInUse" | "answers"> | "missing";
 }
 
 /** What one witness hears besides the log. */
 export interface LiveStatus {
   /** By group. A list stays the same object while nothing in it changes. */
   readonly agents: Readonly<Record<string, readonly AgentFailsafe[]>>;
-  /** The witnesses whose release has no failsafe. */
-  readonly olderWitnesses: readonly string[];
   /** By group, for those that have `data`. */
   readonly data?: Readonly<Record<string, DataStatus | undefined>>;
   /** By target: see `TargetVerdict.failingForMs`. */

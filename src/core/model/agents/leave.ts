@@ -180,7 +180,6 @@ export function whyAgentStays(
   { group, role }: Departure,
   isListed: boolean,
 ): string | null {
-  if (report.canLeave !== true) return "it runs an older release: upgrade it first";
   const begun = report.left?.find((one) => one.group === group);
   if (begun !== undefined)
     return begun.role === role || role === "observed"

@@ -189,7 +189,7 @@ export interface SourceReading {
   readonly seq: number;
   readonly timeline: string;
   readonly position: number;
-  /** The newest branches of the source's history. Absent: its agent is of an older release. */
+  /** The newest branches of the source's history. Absent: it reports none. */
   readonly branches?: readonly Branch[];
   /** With `loss: none`, the followers' positions include what impostors have confirmed. */
   readonly followers: readonly Follower[];
@@ -317,7 +317,7 @@ export interface DataClaim {
   readonly hasCrashed?: boolean;
   /** This standby has less than it confirmed, according to the source. */
   readonly disputes?: boolean;
-  /** Absent: the agent is of an older release, which would ignore `data.strict`. */
+  /** Always true, and read only by witnesses of 0.5.0. */
   readonly knowsStrict?: boolean;
   /** The last test write. */
   readonly verified?: { readonly epoch: Epoch; readonly outcome: StepOutcome };
@@ -333,7 +333,7 @@ export interface DataReply {
   readonly isOnHold: boolean;
   readonly source?: DataSource;
   readonly reading?: SourceReading;
-  /** Absent: there is no source, or the leader is of an older release. */
+  /** Absent: there is no source. */
   readonly expected?: Expected;
   /** An operator's last `rejoin` for the agent's own site. */
   readonly rejoin?: RejoinRequest;

@@ -34,7 +34,7 @@ function writesOfPrimary({ facts, verified }: DataClaim, epoch: Epoch): Writes {
   if (holdsCommits) return unwritable("its commits are held back");
   if (awaitsStandby) return unwritable("its commits wait for a standby");
   if (problem !== undefined) return unknown(problem);
-  // An agent of 0.3.0 never reports hanging commits, and a later release does so only after a moment.
+  // An agent reports hanging commits only after a moment.
   const absent = waitsFor.find((site) => !followers.some((one) => one.site === site));
   if (absent !== undefined) return unknown(`its commits wait for site ${absent}, which is not streaming`);
   if (epoch === 0) return { state: "writable" };

@@ -2,9 +2,12 @@
  * What the log may hold while members run different releases.
  *
  * All members read one log, and each entry has to give the same state in every one of them. So the replicated state has
- * a log version: it says which commands, fields and values the log may hold, and what they mean. It begins at 0, which
- * the first release reads, and a leader raises it by the command `upgrade` once every member has reported that it can
- * read a higher one (witness/members/upgrade.ts). A witness can be downgraded until then, and not after.
+ * a log version: it says which commands, fields and values the log may hold, and what they mean. A leader raises it by
+ * the command `upgrade` once every member has reported that it can read a higher one (witness/members/upgrade.ts). A
+ * witness can be downgraded until then, and not after.
+ *
+ * A new log begins at version 0, and a stored one may have any version. Running witnesses all read `PREVIOUS_RELEASE`'s,
+ * so a leader raises an older log at once. Only the state machine, which replays old entries, asks for versions below it.
  *
  * To put something new into the log, mark its shape with the version that the next release brings (`since` in shape.ts
  * and in the spec of a kind). The leader then writes it only when the log has that version. Until then, a request is
@@ -45,48 +48,24 @@ export const OWN_GROUP_KEYS_VERSION = 1;
 export const NEW_CHECKS_VERSION = 2;
 /** Each group keeps its last moves. */
 export const MOVES_VERSION = 3;
-/** Views travel in parts. */
-export const VIEW_PARTS_VERSION = 3;
 /** The history names only the first groups and new checks of a configuration. */
 export const SHORT_LISTS_VERSION = 4;
-/** The state keeps former configurations, and witnesses exchange trials and configuration versions. */
+/** The state keeps former configurations. */
 export const CONFIG_CHANGES_VERSION = 5;
-/** Preflight checks are replicated. */
-export const READINESS_SINCE_VERSION = 5;
-/** Every leader obeys a write's `ifEpoch`, and a rejection's `to`. */
-export const WRITE_CONDITIONS_VERSION = 5;
-/** Witnesses ask each other to probe again. */
-export const PROBE_AGAIN_VERSION = 7;
-/** Witnesses pass heartbeats on to each other. */
-export const BEATS_SINCE_VERSION = 8;
-/** A decision may have `leavesDownSite`. */
-export const DOWN_SITE_VERSION = 9;
-/** A step that keeps failing gets the note `step_retried`. */
-export const RETRY_NOTE_VERSION = 9;
 /** Groups may use the failsafe. */
 export const FAILSAFE_VERSION = 10;
-/** Every witness refuses a harmful revocation; release 0.2.0 revokes whatever it is asked to. */
-export const REVOCATION_GUARD_VERSION = 10;
 /** Observations keep `wasDown`. */
 export const WAS_DOWN_VERSION = 11;
 /** A new agent gets a lease before its gate is in effect. */
 export const BYPASS_VERSION = 11;
-/** Groups may have `data`. */
-export const DATA_VERSION = 11;
 /** A primary that stays unknown is a critical event. */
 export const PRIMARY_UNKNOWN_VERSION = 11;
 /** Critical events go first, pagers' incidents are kept, and Retry-After counts. */
 export const PAGING_VERSION = 11;
-/** Holds are timed. */
-export const HOLD_TIMES_VERSION = 11;
 /** Witnesses can take over from a lost majority. */
 export const TAKEOVER_VERSION = 11;
 /** Members keep their `metrics` and `dashboard` addresses. */
 export const MEMBER_SERVERS_VERSION = 11;
-/** Machines can join by invitation. */
-export const INVITATIONS_VERSION = 11;
-/** A witness can ask the others to send test notifications. */
-export const NOTIFY_TESTS_VERSION = 11;
 /** The state keeps the facts about agents that agent-faults.ts defines. */
 export const AGENT_FAULTS_VERSION = 12;
 /** Notices say if a takeover or an observed group is behind them. */
@@ -95,40 +74,21 @@ export const CIRCUMSTANCES_VERSION = 13;
 export const SET_ASIDE_VERSION = 13;
 /** The log may hold `reached` and `accept_restore`. */
 export const REACHED_VERSION = 13;
-/** The log may hold `gap`, and a plan's `gapMs`. */
-export const GAPS_VERSION = 13;
-/** A fault may have `isMisdirected`. */
-export const FAULT_FACTS_VERSION = 13;
-/** Groups can leave. */
-export const LEAVE_VERSION = 14;
-/** The log may hold `resumed`. */
-export const RESUMED_VERSION = 15;
-/** The log may hold `restarted`. */
-export const RESTARTED_VERSION = 15;
-/** A group's `data` may have `skipsConfirm`. */
-export const CRASH_VERSION = 15;
 /** A restored group that only observed has `observed.isRestored`. */
 export const RESTORED_OBSERVED_VERSION = 15;
-/** The state keeps the identifiers of each agent's machine. */
-export const MACHINE_IDS_VERSION = 15;
 /** The history no longer says that a retired agent's host has stopped serving. */
 export const RETIRED_TEXT_VERSION = 15;
 /** A removed group keeps its source, and a leaving one the epochs that its agents are ahead by. */
 export const REMOVED_GROUPS_VERSION = 15;
-/** A group may have `fence.agent.requests`. */
-export const REQUESTS_VERSION = 15;
-/** An outage may name its failed `part`. */
-export const SERVICE_PARTS_VERSION = 15;
 /** The notice of an outage overtakes other critical ones, and keeps the end of its text. */
 export const OUTAGE_FIRST_VERSION = 15;
 /** The end of an outage is paced like critical news, and a leave stays out of such messages. */
 export const PROMPT_SERVED_VERSION = 15;
-/** A rejoin that finds nothing corrects the switch's loss too. */
-export const INTACT_VERSION = 15;
 /** A move keeps its `outage`, and a group its `formerTtl`. */
 export const OUTAGE_VERSION = 15;
-/** A decision may have `isForShutdown`, and every witness passes on what agents say about a shutdown. */
-export const SHUTDOWN_VERSION = 15;
+
+/** The oldest release that may run beside this one. */
+export const PREVIOUS_RELEASE = { version: "0.5.0", logVersion: 15 } as const;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;
@@ -142,6 +102,8 @@ export function logVersionOf({ logVersion }: Pick<State, "logVersion">): number 
 export interface Release {
   /** The newest log version that it can read and apply. */
   readonly logVersion: number;
+  /** The log version that a witness must read to run beside it. */
+  readonly oldestLogVersion: number;
   /**
    * The log version from which the command may be written. Additions up to version `known` are not searched for, which
    * saves many walks through a large configuration.
@@ -149,7 +111,7 @@ export interface Release {
   readonly versionOf: (command: Command, known?: number) => number;
 }
 
-/** This release. Tests and the simulator let a witness play another one: `{ ...THIS_RELEASE, logVersion: 0 }`. */
+/** This release. Tests and the simulator let a witness play another one. */
 export const THIS_RELEASE: Release = releaseWith(LOG_ADDITIONS);
 
 interface Addition {
@@ -177,7 +139,7 @@ export function releaseWith(newWords: typeof LOG_ADDITIONS): Release {
     );
     return Math.max(0, ...used.map(({ version }) => version));
   };
-  return { logVersion: newWords.length, versionOf };
+  return { logVersion: newWords.length, oldestLogVersion: PREVIOUS_RELEASE.logVersion, versionOf };
 }
 
 function isUsed(at: unknown, path: readonly string[], value: string | null): boolean {

@@ -8,7 +8,6 @@
 import type { WitnessId } from "../../base/ids.js";
 import type { ClusterConfig } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, PAGING_VERSION } from "../../model/log/log-version.js";
 import {
   CREDENTIAL_WARNINGS_MAX,
   type CredentialWarning,
@@ -83,8 +82,7 @@ export class Notifier {
   onNotified(result: DeliveryResult): void {
     const attempt = this.#attemptAt(result.receiver, result);
     if (attempt?.attempt !== result.attempt) return;
-    const { retryAfterMs: _, ...older } = result;
-    attempt.result = logVersionOf(this.#context.state) < PAGING_VERSION ? older : result;
+    attempt.result = result;
     this.#askedAt.delete(result.receiver);
   }
 

@@ -25,7 +25,6 @@ import { hasLeftAsPrimary, roleIn } from "../../model/agents/leave.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { mayBeWritable } from "../../model/database/data.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { AGENT_FAULTS_VERSION, logVersionOf, REMOVED_GROUPS_VERSION } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { AgentProcess, AgentProcesses } from "./agent-processes.js";
@@ -76,7 +75,7 @@ export class AgentFaults {
   /** Proposes what has changed, once for each round of reports. */
   update(): void {
     const { state, awakeMs } = this.#context;
-    if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
+    if (state.config === null) return;
     if (awakeMs - this.#updatedAtMonoMs < this.#grantor.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     for (const [key, { lastMonoMs }] of this.#strayed)
@@ -85,7 +84,6 @@ export class AgentFaults {
     const twice = new Map(all.map(({ report: { agent } }) => [agent, this.#processes.whyTwice(agent)]));
     for (const current of Object.values(state.groups)) {
       const group = findGroup(state.config, current.id);
-      if (current.leave !== undefined && logVersionOf(state) < REMOVED_GROUPS_VERSION) continue;
       const reporting = all.filter(
         ({ report }) => claimsOf(report).has(current.id) || hasLeftAsPrimary(report, current.id),
       );

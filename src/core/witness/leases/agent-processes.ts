@@ -13,7 +13,6 @@ import { knownAgents, listedAgents } from "../../model/agents/known-agents.js";
 import { grantorWaitMs, siteOfAgent } from "../../model/agents/lease.js";
 import { roleIn } from "../../model/agents/leave.js";
 import { lookup } from "../../model/group.js";
-import { AGENT_FAULTS_VERSION, logVersionOf, MACHINE_IDS_VERSION } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { LeaseGrantor } from "./lease-grantor.js";
@@ -109,7 +108,7 @@ export class AgentProcesses {
   #hasNewId(report: AgentReport): boolean {
     const { state } = this.#context;
     const shared = sharedIds(lookup(state.agentHosts ?? {}, report.agent), report) ?? 0;
-    return shared < (report.machineIds?.length ?? 0) && logVersionOf(state) >= MACHINE_IDS_VERSION;
+    return shared < (report.machineIds?.length ?? 0);
   }
 
   /** The configuration does not list the agent, and no ticket waits for it. */
@@ -213,13 +212,13 @@ export class AgentProcesses {
     const pair = counted.filter((one) => counted.some((other) => this.#areSideBySide(one, other)));
     const hosts = new Set(pair.flatMap(({ report }) => report.host ?? []));
     // The leader is about to choose one of them.
-    if (hosts.size > 1 && logVersionOf(state) >= AGENT_FAULTS_VERSION) return null;
+    if (hosts.size > 1) return null;
     return pair.length === 0
       ? null
       : `two processes report as agent ${agent}, at ${pair.map(({ address }) => address).join(" and ")}, and both may serve. If one machine is a copy of the other, shut it down; otherwise give each agent its own name`;
   }
 
-  /** The log may have no place for the fault yet, or the agent no group. */
+  /** The agent may have no group in which the log could record the fault. */
   #warnIfTwice(agent: string): void {
     const { awakeMs } = this.#context;
     if (awakeMs - (this.#warnedAtMonoMs.get(agent) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;
@@ -231,9 +230,7 @@ export class AgentProcesses {
 
   /** On the leader: proposes the hosts that are due. */
   update(): void {
-    if (this.#due.size === 0) return;
-    if (logVersionOf(this.#context.state) >= AGENT_FAULTS_VERSION)
-      for (const agent of this.#due) this.#chooseHost(agent);
+    for (const agent of this.#due) this.#chooseHost(agent);
     this.#due.clear();
   }
 
@@ -278,13 +275,12 @@ export class AgentProcesses {
   ): Extract<AgentCommand, { kind: "agent_host" }> {
     const { state } = this.#context;
     const { copies = [] } = lookup(state.agentHosts ?? {}, agent) ?? {};
-    const ids = machineIds !== undefined && logVersionOf(state) >= MACHINE_IDS_VERSION && { machineIds };
     return {
       kind: "agent_host",
       agent,
       host,
       copies: [...new Set([...copies, ...found])].slice(-COPIES_MAX),
-      ...ids,
+      ...(machineIds !== undefined && { machineIds }),
     };
   }
 }

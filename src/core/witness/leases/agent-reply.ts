@@ -21,7 +21,6 @@ import { awaitedAgents } from "../../model/agents/leave.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import type { DataReply } from "../../model/database/data.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../../model/group.js";
-import { BYPASS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState, Plan, State, StepName } from "../../model/state.js";
 
 const NONE: Epoch = epoch(0);
@@ -40,7 +39,7 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
   const isComing = plan !== null && !isGranted(current, plan) && agentsAt(config, plan.to).includes(agent);
   const isNewHolder = isHolder && ticket.ungated?.agents.includes(agent) === true;
   const isObserved = current.observed !== undefined && current.observed.isRestored !== true;
-  const isUngated = (isObserved || isNewHolder) && logVersionOf(state) >= BYPASS_VERSION;
+  const isUngated = isObserved || isNewHolder;
   return {
     group,
     held: isHolder ? ticket.epoch : null,

@@ -6,14 +6,6 @@ import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/d
 import { newestOf, shortfall } from "../../model/database/history.js";
 import { isReported, isUnreported, replacedIn } from "../../model/database/set-aside.js";
 import { lookup } from "../../model/group.js";
-import {
-  INTACT_VERSION,
-  logVersionOf,
-  REACHED_VERSION,
-  RESTARTED_VERSION,
-  RESUMED_VERSION,
-  SET_ASIDE_VERSION,
-} from "../../model/log/log-version.js";
 import { syncRefusal } from "../../state-machine/database/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -48,7 +40,6 @@ export class DataRecords {
 
   /** Logs each finding of a rejoin, once. */
   proposeCompared(): void {
-    if (logVersionOf(this.#context.state) < SET_ASIDE_VERSION) return;
     for (const group of this.#data.groups) {
       const current = lookup(this.#context.state.groups, group.id);
       const key = `compared ${group.id}`;
@@ -77,7 +68,6 @@ export class DataRecords {
 
   /** Logs what a source has resumed without, once. */
   proposeResumed(): void {
-    if (logVersionOf(this.#context.state) < RESUMED_VERSION) return;
     for (const group of this.#data.groups) {
       const current = lookup(this.#context.state.groups, group.id);
       const key = `resumed ${group.id}`;
@@ -94,7 +84,6 @@ export class DataRecords {
 
   /** Logs each restart of a database by its agent, once. */
   proposeRestarted(): void {
-    if (logVersionOf(this.#context.state) < RESTARTED_VERSION) return;
     for (const group of this.#data.groups) {
       const { recordedRestarts = [] } = lookup(this.#context.state.groups, group.id) ?? {};
       const key = `restarted ${group.id}`;
@@ -123,9 +112,7 @@ export class DataRecords {
     const isBehind = wasBehind || this.#data.currentClaimAt(group, site)?.behind !== undefined;
     this.#kept.set(key, { epoch, isKept, isBehind });
     if (isBehind || facts === undefined || facts.whyAsynchronous !== undefined) return false;
-    return (
-      logVersionOf(this.#context.state) >= INTACT_VERSION && (isKept || facts.diverged?.transactions === 0)
-    );
+    return isKept || facts.diverged?.transactions === 0;
   }
 
   /** Logs the change to the synced sites that the primary's agent has requested. */
@@ -137,8 +124,7 @@ export class DataRecords {
       const { request, facts } = this.#data.claimAt(group, current.ticket.site) ?? {};
       if (request === undefined || request.token === request.after || syncRefusal(current, request) !== null)
         continue;
-      const isFirstRecord =
-        current.source?.site !== current.ticket.site && logVersionOf(this.#context.state) >= REACHED_VERSION;
+      const isFirstRecord = current.source?.site !== current.ticket.site;
       const record = isFirstRecord && facts?.history && { branches: newestOf(facts.history) };
       this.#context.propose(key, { kind: "synced", group: group.id, ...request, ...record });
     }

@@ -21,7 +21,6 @@ import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms, leaseTerms } from 
 import { findGroup, type GroupConfig, majority, riseMsOf } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { FAILSAFE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -139,7 +138,7 @@ export class FailsafeMembers {
   /** Proposes what is due, once for each round of reports. */
   update(): void {
     const { state, awakeMs } = this.#context;
-    if (state.config === null || logVersionOf(state) < FAILSAFE_VERSION) return;
+    if (state.config === null) return;
     if (awakeMs - this.#updatedAtMonoMs < this.#contacts.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     for (const retired of Object.values(state.retired ?? {})) this.#end(retired);
@@ -216,7 +215,7 @@ export class FailsafeMembers {
     return !isComplete ? UNCHANGED : members.length === 0 ? null : members;
   }
 
-  /** The agent has just reported that it serves under the ticket, and its release can use a failsafe membership. */
+  /** The agent has just reported that it serves under the ticket. */
   #isServing(agent: string, { id, ticket }: GroupState): boolean {
     const contact = this.#contacts.contactOf(agent);
     if (
@@ -224,11 +223,7 @@ export class FailsafeMembers {
       this.#context.awakeMs - contact.arrivedAtMonoMs > 2 * this.#contacts.terms.renewEveryMs
     )
       return false;
-    const { report } = contact;
-    return (
-      failsafeReportOf(report, id) !== undefined &&
-      report.groups.some(({ group, serving }) => group === id && serving === ticket.epoch)
-    );
+    return contact.report.groups.some(({ group, serving }) => group === id && serving === ticket.epoch);
   }
 
   /** The agents whose hosts an operator means by `--primary-off`: the silent ones that may be serving. */

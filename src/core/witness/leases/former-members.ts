@@ -93,16 +93,12 @@ export function hasEnded(
 /** Since when the agent has given and used no promise under the membership, for good; null: it still may. */
 function quietSince(membership: FormerFailsafe, state: GroupState, contact: AgentContact): number | null {
   const { report, arrivedAtMonoMs, firstAtMonoMs } = contact;
-  const { id, ticket } = state;
-  const own = failsafeReportOf(report, id);
+  const own = failsafeReportOf(report, state.id);
   if (membership.members === null) {
     // A process without a token has never promised. A version above this cluster's comes from another cluster.
     if (own === undefined || own.token === null) return firstAtMonoMs;
     return compareVersions(own.floor, failsafeOf(state).floor) === 0 ? arrivedAtMonoMs - own.quietMs : null;
   }
-  if (own !== undefined)
-    return compareVersions(own.floor, membership.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
-  // An older agent reports no version. Only its `released` shows that the report does not predate the membership.
-  const released = report.groups.find(({ group }) => group === id)?.released ?? 0;
-  return ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null;
+  if (own === undefined) return null;
+  return compareVersions(own.floor, membership.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
 }

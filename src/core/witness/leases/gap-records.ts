@@ -13,7 +13,6 @@ import { agentsAt, needsOneAgent, siteInGroup } from "../../model/agents/lease.j
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { writesOf } from "../../model/database/writable.js";
 import { lookup } from "../../model/group.js";
-import { GAPS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import { movesOf } from "../../model/move.js";
 import type { GroupState, Plan } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -132,8 +131,8 @@ export class GapRecords {
 
   propose(): void {
     const context = this.#context;
-    const { monoMs, awakeMs, state } = context;
-    if (monoMs - this.#proposedAtMonoMs < PROPOSE_EVERY_MS || logVersionOf(state) < GAPS_VERSION) return;
+    const { monoMs, awakeMs } = context;
+    if (monoMs - this.#proposedAtMonoMs < PROPOSE_EVERY_MS) return;
     this.#proposedAtMonoMs = monoMs;
     if (context.isShortOfCpu) this.#shortOfCpuAtMonoMs.set(context.self, monoMs);
     if (awakeMs - (this.#grantor.leadingSinceMonoMs ?? awakeMs) < RELAYED_MS) return;
@@ -148,7 +147,7 @@ export class GapRecords {
 
   /** How long no gate was open in a plan that has succeeded. Undefined unless both sites' agents have said so. */
   ofSwitch(group: GroupConfig, state: GroupState, plan: Plan): number | undefined {
-    if (group.fence.kind !== "agent" || logVersionOf(this.#context.state) < GAPS_VERSION) return undefined;
+    if (group.fence.kind !== "agent") return undefined;
     const timeOf = (agent: string, read: (claim: AgentGroupReport) => number | null): number | null => {
       const run = this.#runs.get(agent)?.at(-1);
       const claim = run && claimsOf(run.report).get(group.id);

@@ -3,7 +3,6 @@ import { evaluateTarget, isUnheard } from "../../health/health.js";
 import { agentTarget, isUngated } from "../../model/agents/lease.js";
 import { type GroupConfig, targetKey } from "../../model/config.js";
 import type { Command } from "../../model/log/command.js";
-import { BYPASS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
 import type { LeaseGrantor } from "./lease-grantor.js";
 
@@ -18,10 +17,8 @@ export function dueLease(
   const { config, witnesses } = state;
   if (ungated === undefined || site === null || config === null || !isUngated(group, current.ticket))
     return null;
-  const mayLeaseEarly = logVersionOf(state) >= BYPASS_VERSION;
   // While the log still has the agent as silent, requiring it would fail the site over.
   const isKnown = (agent: string): boolean =>
-    !mayLeaseEarly ||
     !isUnheard(
       evaluateTarget(config, targetKey(group.id, site, agentTarget(agent)), { required: true }, witnesses),
     );
@@ -30,6 +27,6 @@ export function dueLease(
     (agent) => grantor.reportOf(agent, group.id)?.ungated !== true && isKnown(agent),
   );
   const isComplete = ungated.agents.every((agent) => agents.includes(agent));
-  const isFirst = mayLeaseEarly && lease === undefined && asking.length > 0;
+  const isFirst = lease === undefined && asking.length > 0;
   return isComplete || isFirst ? { kind: "lease", group: group.id, epoch, agents } : null;
 }

@@ -38,7 +38,6 @@ import { type ShutdownOf, shutdownAt } from "../../model/agents/shutdown.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { type DataReply, mayBeWritable } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, SHUTDOWN_VERSION } from "../../model/log/log-version.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
 import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -174,7 +173,7 @@ export class LeaseGrantor {
   readonly shutdownOf: ShutdownOf = (agent) => {
     const { report, arrivedAtMonoMs = 0 } = this.#agents.get(agent) ?? {};
     const isCurrent = this.leadingSinceMonoMs !== null && arrivedAtMonoMs >= this.leadingSinceMonoMs;
-    return isCurrent && logVersionOf(this.#context.state) >= SHUTDOWN_VERSION ? report?.shutdown : undefined;
+    return isCurrent ? report?.shutdown : undefined;
   };
 
   forget(agent: string): void {

@@ -8,7 +8,6 @@
 import { removedHolders } from "../../model/agents/agent-faults.js";
 import { compareVersions, failsafeOf, type MembershipVersion } from "../../model/agents/failsafe.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { FailsafeMembers } from "./failsafe-members.js";
@@ -47,7 +46,7 @@ export class Retirement {
   /** Proposes what is due, once for each round of reports. */
   update(): void {
     const { state, awakeMs, timings } = this.#context;
-    if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
+    if (state.config === null) return;
     if (awakeMs - this.#updatedAtMonoMs < this.#grantor.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     const before = this.#removals;

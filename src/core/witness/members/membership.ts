@@ -15,10 +15,8 @@ import type { StateSnapshot } from "../contract.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import { type PeerPace, PeerPaces } from "./peer-pace.js";
-import { Upgrade } from "./upgrade.js";
+import { REFUSAL_REPEAT_MS, Upgrade } from "./upgrade.js";
 
-/** Minimum interval between telling a witness why its messages are refused. */
-const REFUSAL_REPEAT_MS = 2_000;
 /** Interval between warnings that this witness's own messages are refused. */
 const REFUSED_REPEAT_MS = 10_000;
 /** How long witnesses must have been back after a takeover before the cluster relies on them again. */
@@ -30,7 +28,6 @@ type RefusalCode = "other_disk" | "no_member";
 export interface Sender {
   readonly from: WitnessId;
   readonly disk: string;
-  readonly logVersion: number;
 }
 
 /** Only a leader sends such messages. */
@@ -66,7 +63,7 @@ export class Membership {
   }
 
   /** Whether a Raft message is accepted. If it is refused, the sender is told why. */
-  admits({ from, disk, logVersion }: Sender, message: Message): boolean {
+  admits({ from, disk }: Sender, message: Message): boolean {
     const { raft, state, monoMs, release } = this.#context;
     const { adopted: own } = raft;
     const { from: node } = message;
@@ -85,11 +82,6 @@ export class Membership {
     const snapshot = message.snapshot as StateSnapshot | null;
     // The transport of an older release refuses such a state; a witness that emulates one has no transport.
     if (snapshot !== null && logVersionOf(snapshot.data) > release.logVersion) return false;
-    const outdated = this.upgrade.refusalOfPeer(from, logVersion);
-    if (outdated !== null) {
-      this.#refuse(from, node, "older_release", outdated);
-      return false;
-    }
     this.#refusedNodes.delete(node);
     this.#paces.onHeard(node, monoMs);
     if (disk !== "") this.#disks.set(node, disk);
@@ -133,7 +125,9 @@ export class Membership {
       changeRunning: raft.changeRunning,
       progress: new Map(
         progress.map(({ id, match, active, state, recovering }) => {
-          const refused = this.#refusedNodes.get(id)?.code ?? null;
+          const refused = this.upgrade.isRefused(id)
+            ? "older_release"
+            : (this.#refusedNodes.get(id)?.code ?? null);
           const holdsUpgrade = this.upgrade.holdOf(id);
           return [id, { match, active, state, snapshot: null, refused, holdsUpgrade, recovering }];
         }),
@@ -204,14 +198,12 @@ export class Membership {
   }
 
   /** Sends the reason for a refusal, rate-limited. */
-  #refuse(to: WitnessId, node: NodeId, code: RefusalCode | "older_release", message: string): void {
+  #refuse(to: WitnessId, node: NodeId, code: RefusalCode, message: string): void {
     const { monoMs } = this.#context;
     const last = this.#refusedNodes.get(node);
     if (last !== undefined && monoMs - last.atMonoMs < REFUSAL_REPEAT_MS) return;
     this.#refusedNodes.set(node, { code, atMonoMs: monoMs });
-    // An older release displays the message only if it knows the code.
-    const known = code === "older_release" ? "no_member" : code;
-    this.#context.send(to, { kind: "refused", code: known, message });
+    this.#context.send(to, { kind: "refused", code, message });
     if (last === undefined) this.#context.warn(code, message);
   }
 }

@@ -4,13 +4,18 @@
  * Each message states what its sender can read. The leader raises the log version when every member was heard from
  * recently and can read the next one: this includes learners, and a member that is down blocks the upgrade, because it
  * may come back with its former release. This is kept in memory only: a new leader hears from everyone within a moment.
+ *
+ * No witness older than the previous release is listened to, so raising a log to that release's version waits for nobody.
  */
 import { type NodeId, nodeId, type WitnessId } from "../../base/ids.js";
 import { type Refusal, refuse } from "../../model/admin.js";
 import type { Command } from "../../model/log/command.js";
-import { logVersionOf } from "../../model/log/log-version.js";
+import { logVersionOf, PREVIOUS_RELEASE } from "../../model/log/log-version.js";
 import type { Member } from "../../model/members.js";
 import type { WitnessContext } from "../witness-context.js";
+
+/** Minimum interval between telling a witness why its messages are refused. */
+export const REFUSAL_REPEAT_MS = 2_000;
 
 interface Heard {
   readonly disk: string;
@@ -23,6 +28,8 @@ type Reader = Pick<Member, "witness" | "node" | "disk">;
 export class Upgrade {
   readonly #context: WitnessContext;
   readonly #heard = new Map<WitnessId, Heard>();
+  /** The witnesses whose last message was refused for its release, and when they were told so. */
+  readonly #toldAtMonoMs = new Map<WitnessId, number>();
 
   constructor(context: WitnessContext) {
     this.#context = context;
@@ -37,6 +44,11 @@ export class Upgrade {
     this.#heard.set(witness, { disk, logVersion, atMonoMs: monoMs });
   }
 
+  /** Proposes, on the leader, the log version of the previous release. */
+  raiseOutdatedLog(): void {
+    if (!this.#context.isProposed("upgrade")) this.#propose(this.#context.release.oldestLogVersion);
+  }
+
   /** Proposes, on the leader, the highest log version that every member can read. */
   update(): void {
     const { state, release } = this.#context;
@@ -47,7 +59,12 @@ export class Upgrade {
     if (readers.length === 0 || version <= before) return;
     // A member that is being added is not among the readers yet, and would be sent an entry that it may not know.
     if (this.#context.raft.changeRunning) return;
-    this.#context.propose("upgrade", { kind: "upgrade", version, nodes: readers.map(({ node }) => node) });
+    this.#propose(version);
+  }
+
+  #propose(version: number): void {
+    const nodes = this.#readers().map(({ node }) => node);
+    this.#context.propose("upgrade", { kind: "upgrade", version, nodes });
   }
 
   /** Whether and why that member is blocking the upgrade to this leader's log version. */
@@ -58,13 +75,6 @@ export class Upgrade {
     const version = this.#versionOf(reader);
     if (version === null) return "not_heard";
     return version < release.logVersion ? "older_release" : null;
-  }
-
-  /** The members that are known not to read that log version. Any witness can tell. */
-  olderThan(version: number): readonly WitnessId[] {
-    return this.#readers().flatMap((reader) =>
-      (this.#versionOf(reader) ?? version) < version ? [reader.witness] : [],
-    );
   }
 
   /** The refusal of a command that not every member could read; null: all can. */
@@ -94,12 +104,32 @@ export class Upgrade {
     return reasons.length === 0 ? null : reasons.join("; ");
   }
 
-  /** The refusal of a witness that cannot read the log any more; null: it can. */
-  refusalOfPeer(witness: WitnessId, logVersion: number): string | null {
+  /** Refuses a witness whose release is too old, and tells it why. Returns the reason; null: it is not refused. */
+  refuse(witness: WitnessId, logVersion: number): string | null {
+    const { monoMs } = this.#context;
+    const message = this.#whyTooOld(witness, logVersion);
+    const toldAtMonoMs = this.#toldAtMonoMs.get(witness);
+    if (message === null) this.#toldAtMonoMs.delete(witness);
+    else if (toldAtMonoMs === undefined || monoMs - toldAtMonoMs >= REFUSAL_REPEAT_MS) {
+      this.#toldAtMonoMs.set(witness, monoMs);
+      // An older release displays the message only if it knows the code.
+      this.#context.send(witness, { kind: "refused", code: "no_member", message });
+      if (toldAtMonoMs === undefined) this.#context.warn("older_release", message);
+    }
+    return message;
+  }
+
+  isRefused(node: NodeId): boolean {
+    return this.#readers().some((reader) => reader.node === node && this.#toldAtMonoMs.has(reader.witness));
+  }
+
+  #whyTooOld(witness: WitnessId, logVersion: number): string | null {
     const needed = logVersionOf(this.#context.state);
-    return logVersion >= needed
-      ? null
-      : `${witness} runs an older release, which cannot read the log any more (log version ${needed}; it reads up to ${logVersion}): install the release of the other witnesses there; its data directory can stay`;
+    if (logVersion < this.#context.release.oldestLogVersion)
+      return `${witness} runs a release older than ${PREVIOUS_RELEASE.version}, which cannot run beside this one: upgrade it; its data directory can stay`;
+    return logVersion < needed
+      ? `${witness} runs an older release, which cannot read the log any more (log version ${needed}; it reads up to ${logVersion}): install the release of the other witnesses there; its data directory can stay`
+      : null;
   }
 
   /**

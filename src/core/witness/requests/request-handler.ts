@@ -19,12 +19,6 @@ import {
 } from "../../model/admin.js";
 import type { LiveStatus } from "../../model/agents/failsafe-status.js";
 import type { Command } from "../../model/log/command.js";
-import {
-  DATA_VERSION,
-  logVersionOf,
-  MEMBER_SERVERS_VERSION,
-  WRITE_CONDITIONS_VERSION,
-} from "../../model/log/log-version.js";
 import { votersOf } from "../../model/members.js";
 import type { State } from "../../model/state.js";
 import type { TakeoverRequest } from "../../model/takeover.js";
@@ -165,20 +159,8 @@ export class RequestHandler {
         return this.#context.reply(id, { kind: "access", report });
       }
       default: {
-        if (
-          ("metrics" in request || "dashboard" in request) &&
-          logVersionOf(state) < MEMBER_SERVERS_VERSION
-        ) {
-          const message = "a member takes `metrics` and `dashboard` only once all witnesses are upgraded";
-          return this.#context.reply(id, refuse("older_release", message));
-        }
         if (isLeader) return this.#onWrite(id, { kind: "client" }, request);
         if (role.leader === null) return this.#context.reply(id, noLeader(state, "nothing was done"));
-        // No group has `data` yet, so this is a refusal, which an older leader could not give.
-        if (request.kind === "rejoin" && logVersionOf(state) < DATA_VERSION) {
-          const validated = validateGroupWrite(state, {}, moment.nowMs, request);
-          if (validated.kind === "refused") return this.#context.reply(id, validated);
-        }
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
           ? commandOfConfigWrite(request)
@@ -190,10 +172,6 @@ export class RequestHandler {
             : null;
         const tooNew = command === null ? null : this.#membership.upgrade.refusalOf(command);
         if (tooNew !== null) return this.#context.reply(id, tooNew);
-        if (hasNewCondition(request) && logVersionOf(state) < WRITE_CONDITIONS_VERSION) {
-          const message = `the leader may run an older release, which would ignore the condition of this request: ask ${role.leader} itself, or finish the upgrade; nothing was done`;
-          return this.#context.reply(id, refuse("older_release", message, role.leader));
-        }
         return this.#requests.forward(id, request, role.leader);
       }
     }
@@ -346,13 +324,6 @@ export class RequestHandler {
     if (!isReady) return refuse("not_ready", "the leader was just elected; nothing was done, try again");
     return null;
   }
-}
-
-/** Whether the write has a condition that came with `WRITE_CONDITIONS_VERSION`. */
-function hasNewCondition(write: WriteRequest): boolean {
-  return (
-    ("ifEpoch" in write && write.ifEpoch !== undefined) || (write.kind === "reject" && write.to !== undefined)
-  );
 }
 
 /** Explains how many witnesses must be running to elect a leader, and what to do if they cannot be. */

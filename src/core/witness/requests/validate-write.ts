@@ -25,12 +25,6 @@ import { describeLeave } from "../../model/agents/leave.js";
 import type { ClusterConfig } from "../../model/config.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import type { Command } from "../../model/log/command.js";
-import {
-  AGENT_FAULTS_VERSION,
-  DOWN_SITE_VERSION,
-  FAILSAFE_VERSION,
-  logVersionOf,
-} from "../../model/log/log-version.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
 import { drainsOnlyRequests, previewSteps } from "../../plan/plan.js";
@@ -136,21 +130,14 @@ export function previewPlan(
   };
 }
 
-function refusePrimaryDown(state: State, primary: SiteId): Refusal {
-  if (logVersionOf(state) < DOWN_SITE_VERSION)
-    return refuse("older_release", "--primary-down works only once all witnesses are upgraded; leave it out");
+function refusePrimaryDown(primary: SiteId): Refusal {
   return refuse(
     "not_eligible",
     `the witnesses do not see site ${primary} as down; try again when \`pointsman status\` shows it down, or leave out --primary-down for a planned move`,
   );
 }
 
-function refusePrimaryOff(state: State, group: string): Refusal {
-  if (logVersionOf(state) < FAILSAFE_VERSION)
-    return refuse(
-      "older_release",
-      "--primary-off is not needed until all witnesses are upgraded; leave it out",
-    );
+function refusePrimaryOff(group: string): Refusal {
   return refuse(
     "not_eligible",
     `no agent that may be serving ${group} is silent (see \`pointsman agents\`). If you have just powered off its host, try again in a few seconds; otherwise leave out --primary-off`,
@@ -217,12 +204,11 @@ export function validateGroupWrite(
       const hostsOff = isOff
         ? [...new Set(members.flatMap((one) => failsafeMembers?.silentHosts(one) ?? []))]
         : undefined;
-      if (hostsOff !== undefined && (hostsOff.length === 0 || logVersionOf(state) < FAILSAFE_VERSION))
-        return refusePrimaryOff(state, group.id);
+      if (hostsOff?.length === 0) return refusePrimaryOff(group.id);
       if (hostsOff !== undefined && isWaitingFor(current, write.to))
         return { kind: "hosts_off", agents: hostsOff, by };
       const unlisted = hostsOff?.filter((agent) => members.some((one) => isUnlisted(one, agent))) ?? [];
-      const isAtPrimary = current.ticket.site === write.to && logVersionOf(state) >= AGENT_FAULTS_VERSION;
+      const isAtPrimary = current.ticket.site === write.to;
       if (isAtPrimary && unlisted.length > 0) return { kind: "hosts_off", agents: unlisted, by };
       const afterOff = hostsOff && withHostsOff(state, { index: state.appliedIndex }, hostsOff);
       const vouched =
@@ -240,7 +226,7 @@ export function validateGroupWrite(
       }));
       const isDown = (from: SiteId | null): boolean => leavesDownSite(state, group, from);
       if (write.primaryDown === true && validated.from !== null && !isDown(validated.from))
-        return refusePrimaryDown(state, validated.from);
+        return refusePrimaryDown(validated.from);
       const how = {
         isDown,
         maySkipDrain: write.despiteChecks === true || write.primaryDown === true || isOff,

@@ -12,7 +12,6 @@ import { memoize } from "../../base/memoize.js";
 import type { LiveStatus } from "../../model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig, majority } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, SERVICE_PARTS_VERSION } from "../../model/log/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
 import {
   blamedPart,
@@ -136,11 +135,10 @@ export class ClientStatuses {
 
   #beginning(evidence: Evidence): Omit<ClientsCommand, "kind" | "group"> | undefined {
     const { group, failure } = evidence;
-    const { state, monoMs } = this.#context;
+    const { monoMs } = this.#context;
     const byCheck = this.#isRestarting(group) ? undefined : this.#majority(group, "down");
     if (failure === undefined || !(byCheck !== undefined || this.#hasLasted(evidence))) return byCheck;
     const cause = causeOf(failure, evidence.state);
-    if (cause.part !== undefined && logVersionOf(state) < SERVICE_PARTS_VERSION) return byCheck;
     const forMs = Math.max(this.#timers.ageMs(group.id, monoMs), failure.ageMs ?? 0, byCheck?.forMs ?? 0);
     return { isServed: false, witnesses: [], forMs, ...cause };
   }
@@ -183,7 +181,7 @@ export class ClientStatuses {
   unservedHere(): readonly string[] {
     if (this.#isAlone)
       return [...new Set(this.#suspects)].filter((id) => this.of(id)?.state === "not_served");
-    // The leader may not hear this witness, or an older member may keep the cause out of the log.
+    // The leader may not hear this witness.
     return [...this.#timers.groups].filter((id) => {
       const evidence = lookup(this.#context.state.groups, id)?.notServed ? undefined : this.#evidenceOn(id);
       const isFirstHand = this.#context.isLeader || evidence?.failure?.part !== "site";

@@ -21,7 +21,6 @@ import type {
 import { agentsAt, agentTarget, holdersOf, leaseTerms } from "../../model/agents/lease.js";
 import { targetKey } from "../../model/config.js";
 import { lookup, runningPlan } from "../../model/group.js";
-import { FAILSAFE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { State } from "../../model/state.js";
 import type { Obstacle } from "../../model/status/readiness.js";
 import type { PolicyInput } from "../../policy/policy.js";
@@ -36,12 +35,11 @@ const PATHS = ["none", "relayed", "direct"] as const;
 interface Known extends Pick<PolicyInput, "config" | "group" | "state" | "verdicts" | "nowMs"> {
   readonly cluster: State;
   readonly heard: readonly AgentFailsafe[];
-  readonly olderWitnesses: readonly string[];
 }
 
 function knownOf(cluster: State, input: PolicyInput, liveStatus: LiveStatus | undefined): Known {
   const heard = lookup(liveStatus?.agents ?? {}, input.group.id) ?? [];
-  return { ...input, cluster, heard, olderWitnesses: liveStatus?.olderWitnesses ?? [] };
+  return { ...input, cluster, heard };
 }
 
 /** Undefined if agents do not fence the group. */
@@ -127,22 +125,10 @@ function describeMembers(panel: readonly FailsafeMember[], promises: readonly Pr
 
 /** Why the leader commits no failsafe members (failsafe-members.ts), with the remedy; null: no cause is known. */
 function whyNotSetUp(known: Known): string | null {
-  const { cluster, group, state, heard, olderWitnesses } = known;
+  const { group, state, heard } = known;
   const { site: primary } = state.ticket;
   const standbys = group.sites.flatMap(({ site }) => (site === primary ? [] : agentsAt(group, site)));
   const needsPromises = group.failsafe !== "always";
-  const older = heard.filter(
-    ({ agent, claim }) => claim === "older" && (needsPromises || !standbys.includes(agent)),
-  );
-  const witnesses =
-    olderWitnesses.length === 0
-      ? "all witnesses"
-      : `${olderWitnesses.length === 1 ? "witness" : "witnesses"} ${olderWitnesses.join(", ")}`;
-  const upgrades = [
-    ...(logVersionOf(cluster) < FAILSAFE_VERSION ? [witnesses] : []),
-    ...(older.length === 0 ? [] : [agents(older)]),
-  ];
-  if (upgrades.length > 0) return `it needs the new release at ${upgrades.join(" and at ")}`;
   if (!needsPromises || primary === null) return null;
   if (standbys.length === 0) return "there is no other site: add one, or write `failsafe: always`";
   const lacking = heard.filter(({ agent, claim }) => claim === "missing" && standbys.includes(agent));

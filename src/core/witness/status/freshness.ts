@@ -50,6 +50,11 @@ export class Freshness {
     this.#refusal = `${from} says that ${message}`;
   }
 
+  /** This witness refuses the leader's messages, so it learns nothing more. */
+  onRefusedLeader(why: string): void {
+    this.#refusal = `the leader ${why}`;
+  }
+
   /** Why the state is old, with the remedy; null: nothing shows that it is. */
   get whyOutdated(): string | null {
     const { state, raft, role, self, monoMs } = this.#context;

@@ -7,7 +7,6 @@
 import type { GroupConfig } from "../../model/config.js";
 import { REJOIN_WAITS } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, READINESS_SINCE_VERSION } from "../../model/log/log-version.js";
 import { offersDiscard } from "../../model/status/legacy-text.js";
 import { type Obstacle, PRIMARY_UNKNOWN, type Readiness } from "../../model/status/readiness.js";
 import { policyInputOf } from "../policy-input.js";
@@ -43,8 +42,7 @@ export class ReadinessMonitor {
 
   /** `evaluated`: the groups that the reconciler has just evaluated. */
   update(evaluated: readonly Pick<GroupConfig, "id">[]): void {
-    const { state, moment } = this.#context;
-    if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
+    const { moment } = this.#context;
     const dueMs = moment.monoMs + CHECK_FRACTION * this.#context.preflightMs;
     for (const { id } of evaluated) this.#watch(id, dueMs);
     if (moment.monoMs === this.#checkedAtMonoMs) return;

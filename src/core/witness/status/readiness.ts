@@ -18,12 +18,6 @@ import { type GroupConfig, majority, targetKey } from "../../model/config.js";
 import { CONFIG_BROKEN, DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/database/data.js";
 import { awaitedCopies } from "../../model/database/unbuilt-standby.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
-import {
-  AGENT_FAULTS_VERSION,
-  logVersionOf,
-  PRIMARY_UNKNOWN_VERSION,
-  READINESS_SINCE_VERSION,
-} from "../../model/log/log-version.js";
 import { isUnderMaintenance } from "../../model/maintenance.js";
 import type { TargetVerdict } from "../../model/observation.js";
 import { primaryChecks } from "../../model/primary-checks.js";
@@ -105,10 +99,7 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
   ];
   const undetectable = whyUndetectable(state, input, primary, left);
   // Restarted witnesses briefly have no opinion. The leader logs an unknown primary if it lasts (readiness-monitor.ts).
-  const isBrief =
-    undetectable?.code === PRIMARY_UNKNOWN &&
-    current.notReady !== PRIMARY_UNKNOWN &&
-    logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
+  const isBrief = undetectable?.code === PRIMARY_UNKNOWN && current.notReady !== PRIMARY_UNKNOWN;
   const [rejoin] =
     to !== null ? [] : [input, ...partners].flatMap((one) => expectedRejoin(one, preflight.warnings) ?? []);
   const asRejoin = rejoin === undefined ? {} : { message: rejoin, passes: true };
@@ -355,10 +346,7 @@ function evaluatePreflights(
     }
   const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));
   if (found.length === 0 && !unhindered.some((one) => one.isChecked)) {
-    const message =
-      logVersionOf(state) < READINESS_SINCE_VERSION
-        ? "the preflight checks count only when all witnesses run this release"
-        : "the first preflight check has not ended";
+    const message = "the first preflight check has not ended";
     found.push({ code: "unchecked", message, witnesses: [], passes: true });
   }
   return { obstacles: found, warnings: [...warnings.values()] };
@@ -414,7 +402,7 @@ function awaitedAgents(cluster: State, logged: PolicyInput): readonly (Obstacle 
       const code = awaited.some((agent) => removed.includes(agent)) ? "agent_removed" : "promise_unheard";
       return [{ code, message: why, witnesses: [], passes: false }];
     }
-    if (removed.length === 0 || logVersionOf(cluster) < AGENT_FAULTS_VERSION) return [];
+    if (removed.length === 0) return [];
     const message = `the last lease of ${shortened(removed, NAMED_MAX)}, which ${group.id} no longer lists, has yet to expire`;
     return [{ code: "agent_removed", message, witnesses: [], passes: true }];
   });

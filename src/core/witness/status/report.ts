@@ -19,7 +19,7 @@ import { type ClusterConfig, cacheSeconds } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import { type DataStatus, mayHaveLost } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
-import { keepsMoves, movesOf } from "../../model/move.js";
+import { movesOf } from "../../model/move.js";
 import { countEvents, type ReceiverReport } from "../../model/notify.js";
 import type { SiteVerdict } from "../../model/observation.js";
 import type { State } from "../../model/state.js";
@@ -112,7 +112,7 @@ function candidatesOf(state: State, present: Present): Candidate[] {
 /** The last moves of `groupId`, or null when there is no such group. */
 export function movesReport(state: State, groupId: string): MovesReport | null {
   const group = lookup(state.groups, groupId);
-  return group === undefined ? null : { group: groupId, moves: movesOf(group), kept: keepsMoves(state) };
+  return group === undefined ? null : { group: groupId, moves: movesOf(group), kept: true };
 }
 
 /** Why `groupId` moves or stays, or null when there is no such group. `configRefusal`: as in the status. */

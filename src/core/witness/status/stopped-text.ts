@@ -69,7 +69,7 @@ function whyWithLeader(
   if (ticket.unconfirmed === true)
     return `the witnesses may have missed a switch, as after a restore. Check that ${ticket.site} was the last primary, then run \`pointsman resume ${id}\``;
   if (hasUnknownFailsafe(state)) {
-    const heard = { agents: detector.failsafesHeard(moment.monoMs), olderWitnesses: [] };
+    const heard = { agents: detector.failsafesHeard(moment.monoMs) };
     return failsafeStatusOf(cluster, input, heard)?.message ?? explain;
   }
   if (isLastPlanFailed(state))

@@ -4,7 +4,6 @@
  */
 import { memoize } from "../../base/memoize.js";
 import { holdDueAtMs } from "../../model/hold.js";
-import { HOLD_TIMES_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -32,7 +31,7 @@ export class HoldTimers {
   update(): void {
     const context = this.#context;
     const { state, moment } = context;
-    if (moment.monoMs === this.#checkedAtMonoMs || logVersionOf(state) < HOLD_TIMES_VERSION) return;
+    if (moment.monoMs === this.#checkedAtMonoMs) return;
     this.#checkedAtMonoMs = moment.monoMs;
     const isQuiet = moment.nowMs - state.clusterTimeMs >= STAMP_EVERY_MS;
     for (const { id, hold } of heldAmong(state.groups)) {

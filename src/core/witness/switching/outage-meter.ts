@@ -21,7 +21,6 @@ import {
   targetKey,
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, OUTAGE_VERSION } from "../../model/log/log-version.js";
 import { hasActed, type Move, type MoveStep, movesOf } from "../../model/move.js";
 import { leavesFailedSite } from "../../model/primary-checks.js";
 import type { GroupState, Plan, StepRecord } from "../../model/state.js";
@@ -100,7 +99,7 @@ export class OutageMeter {
     const start = this.#starts.get(group.id);
     const plans = sinceLastSuccess(state, plan);
     if (start == null || start.planAtMs !== plans.find(hasActed)?.startedAtMs) return undefined;
-    if (logVersionOf(this.#context.state) < OUTAGE_VERSION || state.takeover !== undefined) return undefined;
+    if (state.takeover !== undefined) return undefined;
     const last = plan.steps.findLast(isBeforeAnnounce);
     if (last?.status !== "done" || last.finishedAtMs === null) return undefined;
     // `verify` has waited for the checks that only a primary passes.

@@ -20,7 +20,6 @@ import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "
 import { configSourceOf } from "../../model/config-change.js";
 import { currentStep } from "../../model/group.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../../model/log/command.js";
-import { logVersionOf, RETRY_NOTE_VERSION } from "../../model/log/log-version.js";
 import type { SiteVerdict } from "../../model/observation.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../../model/state.js";
 import { describeOutage } from "../../model/status/move-outage.js";
@@ -565,7 +564,6 @@ export class Reconciler {
    * about an earlier step so that this one can notify too. Returns false if neither is due.
    */
   #noteRetries({ group, state }: PolicyInput, plan: Plan, key: StepKey, turns: number): boolean {
-    if (logVersionOf(this.#context.state) < RETRY_NOTE_VERSION) return false;
     const note = (code: string | null, message: string): boolean =>
       this.#context.propose(`group ${group.id}`, {
         kind: "note",

@@ -28,7 +28,7 @@ export class ReachabilityCheck {
   #sinceMonoMs = 0;
   #untilMonoMs = Number.NEGATIVE_INFINITY;
   #calledAtMonoMs = Number.NEGATIVE_INFINITY;
-  /** The disk that each witness sent any message from. An older release does not answer the call itself. */
+  /** The disk that each witness sent any message from. A release that is too old may not answer the call itself. */
   readonly #disks = new Map<WitnessId, Heard<string>>();
   readonly #answers = new Map<WitnessId, Heard<ReachabilityReply>>();
   readonly #agents = new Map<string, Heard<AgentReport>>();

@@ -1,7 +1,6 @@
 /** Relays the beats this witness received to the other witnesses, so that a beat needs to reach only one of them. */
 import type { Detector } from "../../health/health.js";
 import { BEAT_AGES_MAX } from "../../model/heartbeat.js";
-import { BEATS_SINCE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import type { WitnessContext } from "../witness-context.js";
 
 type Context = Pick<WitnessContext, "self" | "state" | "monoMs" | "timings" | "send">;
@@ -19,7 +18,6 @@ export class BeatRelay {
   /** Resends all beats once per view interval, to cover lost messages and restarted witnesses. */
   onTick(): void {
     const { self, state, monoMs, timings } = this.#context;
-    if (logVersionOf(state) < BEATS_SINCE_VERSION) return;
     const isRepeat = monoMs - this.#repeatedAtMonoMs >= timings.viewIntervalMs;
     if (isRepeat) this.#repeatedAtMonoMs = monoMs;
     const all = this.#detector.takeBeatAges(isRepeat ? "all" : "new", monoMs);

@@ -8,7 +8,6 @@
 import type { Detector } from "../../health/health.js";
 import { agentsAt, watchedOf } from "../../model/agents/lease.js";
 import { findGroup, groupOfTarget, type TargetKey } from "../../model/config.js";
-import { logVersionOf, PROBE_AGAIN_VERSION } from "../../model/log/log-version.js";
 import { PROBE_AGAIN_MAX } from "../../model/observation.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -39,7 +38,7 @@ export class FirstRefusals {
     if (monoMs === this.#sentAtMonoMs) return;
     const targets = this.#detector.takeRefused().slice(0, PROBE_AGAIN_MAX);
     this.#promptElsewhere(targets);
-    if (targets.length === 0 || logVersionOf(state) < PROBE_AGAIN_VERSION) return;
+    if (targets.length === 0) return;
     this.#sentAtMonoMs = monoMs;
     for (const { id } of state.config?.witnesses ?? [])
       if (id !== self) this.#context.send(id, { kind: "probe_again", targets });

@@ -56,13 +56,7 @@ interface Schedule {
   found: { readonly faults: readonly Fault[]; readonly epoch: Epoch; readonly atMonoMs: number } | null;
 }
 
-const IGNORES_STRICT: HostFault = {
-  code: "database_setup",
-  message: "its release ignores `data.strict`, and would commit without a standby: upgrade it",
-  blocks: true,
-};
-
-type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "ignoresStrict" | "whyNoVerdict" | "touch">;
+type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "touch">;
 
 type Context = Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
 
@@ -216,7 +210,6 @@ export class PreflightSchedule {
   #atHosts(group: GroupConfig): readonly Fault[] {
     if (group.fence.kind !== "agent") return [];
     const faultsOf = (agent: string, site: SiteId): readonly HostFault[] => [
-      ...(group.data?.isStrict && this.#detector.ignoresStrict(agent, group.id) ? [IGNORES_STRICT] : []),
       ...this.#detector.faultsOfAgent(agent, group.id, site),
     ];
     const hasCapableAgent = (site: SiteId): boolean =>

@@ -11,7 +11,6 @@ import type { Detector } from "../../health/health.js";
 import { allWatched, watchedOf } from "../../model/agents/lease.js";
 import { type ClusterConfig, findGroup } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, VIEW_PARTS_VERSION } from "../../model/log/log-version.js";
 import type { Observation, ViewContent, ViewRequest } from "../../model/observation.js";
 import type { Preflight } from "../../model/status/readiness.js";
 import type { HeardView } from "../../policy/policy.js";
@@ -105,16 +104,11 @@ export class ViewExchange {
 
   /** An opinion has changed, and may be sent now. */
   get hasChangeToSend(): boolean {
-    if (!this.#observer.detector.changed || this.#context.monoMs === this.#changedAtMonoMs) return false;
-    return this.#isSmall || this.#mayUseParts;
+    return this.#observer.detector.changed && this.#context.monoMs !== this.#changedAtMonoMs;
   }
 
   get #isSmall(): boolean {
     return allWatched(this.#observer.detector.config).length <= this.#smallView;
-  }
-
-  get #mayUseParts(): boolean {
-    return logVersionOf(this.#context.state) >= VIEW_PARTS_VERSION;
   }
 
   /** Sends the view of this witness if that is due; returns whether a leader, which keeps its own, has a new one. */
@@ -122,7 +116,7 @@ export class ViewExchange {
     const { self, monoMs, timings, role, state } = this.#context;
     // No leader can use it yet, and a cluster that is starting has enough to do.
     if (state.config === null && !this.#isSmall) return false;
-    const splitter = this.#isSmall || !this.#mayUseParts ? null : this.#splitter();
+    const splitter = this.#isSmall ? null : this.#splitter();
     if (this.#ticksToWait > 0) return false;
     const isForNewLeader = this.#isLeaderNew && monoMs !== this.#sentToNewLeaderAtMonoMs;
     if (isForNewLeader) [this.#isLeaderNew, this.#sentToNewLeaderAtMonoMs] = [false, monoMs];

@@ -11,7 +11,6 @@ import { watchedOf } from "../../model/agents/lease.js";
 import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import type { Command } from "../../model/log/command.js";
-import { FAULT_FACTS_VERSION, logVersionOf, READINESS_SINCE_VERSION } from "../../model/log/log-version.js";
 import {
   type Discovery,
   type GroupView,
@@ -300,18 +299,15 @@ function changes(
   const whole = record.stale && targets.size <= OBSERVE_MAX;
   const observations: Observation[] = [];
   const preflights: Preflight[] = [];
-  const keepsPreflights = logVersionOf(state) >= READINESS_SINCE_VERSION;
   for (const group of whole ? groups.keys() : unwritten) {
     if (observations.length >= OBSERVE_MAX || preflights.length >= PREFLIGHTS_MAX) break;
     const differing = (groups.get(group)?.observations ?? []).filter(
       (seen) => targets.has(seen.target) && (whole || !isSameOpinion(record.observations[seen.target], seen)),
     );
     observations.push(...differing);
-    const report = loggable(groups.get(group)?.preflights?.[0], state);
+    const report = groups.get(group)?.preflights?.[0];
     const isNews =
-      keepsPreflights &&
-      Object.hasOwn(state.groups, group) &&
-      !isSamePreflight(report, lookup(record.preflights ?? {}, group));
+      Object.hasOwn(state.groups, group) && !isSamePreflight(report, lookup(record.preflights ?? {}, group));
     if (isNews) preflights.push({ ...(report ?? UNCHECKED), group });
     else if (differing.length === 0) unwritten.delete(group);
   }
@@ -319,12 +315,6 @@ function changes(
   if (preflights.length > 0) return { kind: "observe", witness, abstaining, observations, preflights };
   if (!record.stale && record.abstaining === abstaining && observations.length === 0) return null;
   return { kind: "observe", witness, abstaining, observations };
-}
-
-/** The report without the field that some member could not read yet. */
-function loggable(report: Preflight | undefined, state: State): Preflight | undefined {
-  if (report === undefined || logVersionOf(state) >= FAULT_FACTS_VERSION) return report;
-  return { ...report, faults: report.faults.map(({ isMisdirected: _, ...fault }) => fault) };
 }
 
 /** The record with each opinion that the view contradicts made unknown. `of`: see `currentRecords`. */

@@ -1,6 +1,3 @@
-/** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataHistory } from "../../../core/model/database/history.js";
 import type { Promote } from "../contract.js";
@@ -66,8 +63,6 @@ export async function promote(
     throw new DatabaseError(decision.why, "database_behind", false);
   }
   await writeSeal(server.config.config, PROMOTED);
-  // After a downgrade, an agent of 0.3.0 would check the data against its outdated file.
-  await rm(join(server.place.stateDir, "marker.json"), { force: true }).catch(() => {});
   const files = await logFiles(session, server.config.data);
   const tail = last && (await tailAfter(files, [last.branch, last.beat, 0], signal).catch(() => null));
   const length = (last?.length ?? 0) + (tail === null ? 0 : bytesOf(tail));

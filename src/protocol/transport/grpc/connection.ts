@@ -43,7 +43,7 @@ export interface StreamMethod {
   /** Longer answers end the connection. Unit: bytes. */
   readonly answerBytes: number;
   /** Extracts the acknowledgement from a response, and dispatches any other content itself. Never throws. */
-  readonly readAnswer: (bytes: Uint8Array, isTls: boolean) => Decoded<Ack>;
+  readonly readAnswer: (bytes: Uint8Array, isTls: boolean, isFirst: boolean) => Decoded<Ack>;
 }
 
 /** Between witnesses, a response is only an acknowledgement of about twenty bytes. */
@@ -279,7 +279,11 @@ export class Connection {
   #onData(chunk: Buffer): void {
     this.#reader.read(chunk, (answer) => {
       if (this.state === "closed") return;
-      const ack = this.#options.method.readAnswer(answer, this.#credentials !== null);
+      const ack = this.#options.method.readAnswer(
+        answer,
+        this.#credentials !== null,
+        this.#ackedFrames === 0,
+      );
       if (ack.kind === "ok") this.#onAck(ack.value.frames, ack.value.heldMs);
       else this.#lose(`not an acknowledgement: ${ack.reason}`);
     });

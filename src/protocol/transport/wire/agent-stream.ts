@@ -8,6 +8,7 @@ import type { AgentReply, AgentReport } from "../../../core/model/agents/agent.j
 import type { FailsafeMessage } from "../../../core/model/agents/failsafe.js";
 import type { Departure, HostLeavePlan } from "../../../core/model/agents/leave.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
+import { PREVIOUS_RELEASE } from "../../../core/model/log/log-version.js";
 import type { PeerAddress } from "../../../core/witness/contract.js";
 import { AGENT_GROUPS_MAX, CHECKED_PORTS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
 import { readHostPort } from "../../../io/net/host-port.js";
@@ -55,6 +56,19 @@ export interface AgentHello extends NodeVersions {
   readonly trusts?: string;
   /** Random number of the agent's incarnation. */
   readonly incarnation: number;
+}
+
+/** Names a witness or an agent that is refused for its release. */
+export function tooOld(kind: "witness" | "agent", name: string): string {
+  return `${kind} ${JSON.stringify(name)} runs a release older than ${PREVIOUS_RELEASE.version}`;
+}
+
+/** Agents before the previous release do not name their Node.js. */
+export function refusalOfRelease({
+  agent,
+  node,
+}: AgentHello): { reason: "older_protocol"; what: string } | null {
+  return node === undefined ? { reason: "older_protocol", what: tooOld("agent", agent) } : null;
 }
 
 /** An order, or the response to the order with that ID. */

@@ -71,7 +71,7 @@ const SENT_TAG = (2 << 3) | 1;
 /** The tag and seven bytes of seven bits: below 2^49, which no incarnation reaches. */
 const SEQ_BYTES = 8;
 
-/** The versions of the sender's Node.js, and of its HTTP/2 library. Absent: an older release. */
+/** The versions of the sender's Node.js, and of its HTTP/2 library. */
 export interface NodeVersions {
   readonly node?: string;
   readonly nghttp2?: string;

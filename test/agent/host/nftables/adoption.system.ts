@@ -193,7 +193,7 @@ test("a changed or removed group is shut and loses its addresses, while the othe
   assert.doesNotMatch(addresses(), /10\.77\.0\.5/);
 });
 
-test("a table without fingerprints, as 0.2.0 builds it, is adopted where the addresses are the same", {
+test("a table without fingerprints opens no gate, and its addresses are removed", {
   skip,
 }, async (t) => {
   const { start, nft, answers, addresses } = scene(t);
@@ -201,8 +201,8 @@ test("a table without fingerprints, as 0.2.0 builds it, is adopted where the add
   for (const group of ["web", "db"]) await first.host.serve({ group, forMs: LONG_MS });
   nft(`flush chain inet ${TABLE} built; delete chain inet ${TABLE} built`);
   const { openGates } = await start([WEB, at("db", "10.77.0.61")]);
-  assert.deepEqual(Object.keys(openGates), ["web"]);
-  assert.ok(answers("10.77.0.51"));
+  assert.deepEqual(openGates, {});
+  assert.ok(!answers("10.77.0.51"));
   assert.doesNotMatch(addresses(), /10\.77\.0\.60/);
   assert.match(nft("list ruleset"), /chain built/);
 });

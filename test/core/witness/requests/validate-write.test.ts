@@ -46,13 +46,8 @@ test("a rejection that names a site is outdated when another one is proposed", (
 });
 
 test("a switchover says that it leaves a site that is down, and drops its drain only on request", () => {
-  const decided = (
-    a: "up" | "down",
-    flags: { despiteChecks?: true; primaryDown?: true },
-    version = 9,
-  ): string => {
+  const decided = (a: "up" | "down", flags: { despiteChecks?: true; primaryDown?: true }): string => {
     const log = withPrimary();
-    log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
     const observations = Object.entries({ a, b: "up" } as const).flatMap(([site, opinion]) =>
       ["web", "db"].map((target) => seen(`shop/${site}/${target}`, opinion)),
     );
@@ -60,7 +55,7 @@ test("a switchover says that it leaves a site that is down, and drops its drain 
     const { state, nowMs } = log;
     const warns = (to: typeof A) =>
       previewPlan(state, state.witnesses, nowMs, { group: "shop", to })?.drainsDownSite === true;
-    assert.deepEqual([warns(A), warns(B)], [false, a === "down" && version === 9]);
+    assert.deepEqual([warns(A), warns(B)], [false, a === "down"]);
     const write = { ...common, kind: "switchover", to: B, ...flags } as const;
     const result = validateGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs + 1e6, write);
     if (result.kind === "refused") return result.message;
@@ -70,14 +65,8 @@ test("a switchover says that it leaves a site that is down, and drops its drain 
   assert.equal(decided("up", { despiteChecks: true }), "planned, then drain");
   assert.equal(decided("down", {}), "down, then drain");
   assert.equal(decided("down", { despiteChecks: true }), "down, then fence");
-  assert.equal(
-    decided("down", { despiteChecks: true }, 8),
-    "planned, then drain",
-    "an older member could not read it",
-  );
   assert.equal(decided("down", { primaryDown: true }), "down, then fence");
   assert.match(decided("up", { primaryDown: true }), /do not see site a as down/);
-  assert.match(decided("down", { primaryDown: true }, 8), /once all witnesses are upgraded/);
 });
 
 test("a removed group that needed approval cannot come back with mode hold, which would make it automatic", () => {

@@ -7,7 +7,6 @@ import { type Failsafe, NO_VERSION } from "../../../../src/core/model/agents/fai
 import type { AgentFailsafe } from "../../../../src/core/model/agents/failsafe-status.js";
 import { allWatched } from "../../../../src/core/model/agents/lease.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
-import { FAILSAFE_VERSION } from "../../../../src/core/model/log/log-version.js";
 import { hasProblem } from "../../../../src/core/model/status/diagnose.js";
 import { reportOf } from "../../../../src/core/witness/status/report.js";
 import { groupFindings } from "../../../../src/text/findings.js";
@@ -26,11 +25,7 @@ function agent(name: string, change: Partial<AgentFailsafe> = {}): AgentFailsafe
 function reported(
   failsafe: Failsafe,
   heard: readonly AgentFailsafe[],
-  {
-    older = [],
-    silent = [],
-    change = {},
-  }: { older?: string[]; silent?: string[]; change?: Partial<GroupConfig> } = {},
+  { silent = [], change = {} }: { silent?: string[]; change?: Partial<GroupConfig> } = {},
 ): GroupReport {
   const document = config([group({ fence: { kind: "agent", drainMs: null, promoteMs: null }, ...change })]);
   const log = started(document);
@@ -52,17 +47,16 @@ function reported(
   const preflights = [{ group: "shop", checked: true, epoch: epoch(0), faults: [] }];
   for (const witness of W)
     log.must({ kind: "observe", witness, abstaining: false, observations, preflights });
-  const logVersion = FAILSAFE_VERSION - Math.sign(older.length);
-  const state = { ...log.state, logVersion, groups: { shop: { ...log.group, failsafe } } };
-  const liveStatus = { agents: { shop: heard }, olderWitnesses: older };
+  const state = { ...log.state, groups: { shop: { ...log.group, failsafe } } };
+  const liveStatus = { agents: { shop: heard } };
   return reportOf(state, "shop", { nowMs: log.nowMs + 3_600_000, liveStatus }) ?? assert.fail();
 }
 
-test("during an upgrade, the witnesses and agents that are still needed are named", () => {
+test("an agent that lacks the group or an address is named, with the remedy", () => {
   const none = { floor: NO_VERSION, former: [] };
-  const heard = [agent("a"), agent("b", { claim: "older" })];
-  const { failsafe, readiness } = reported(none, heard, { older: ["w3"] });
-  assert.equal(failsafe?.message, "it needs the new release at witness w3 and at agent b");
+  const heard = [agent("a"), agent("b", { claim: "missing" })];
+  const { failsafe, readiness } = reported(none, heard);
+  assert.equal(failsafe?.message, "add shop to the file of agent b");
   assert.deepEqual(
     [readiness?.state, readiness?.warnings.map(({ code }) => code)],
     ["ready", ["failsafe_unavailable"]],

@@ -283,7 +283,7 @@ test("the expected outage is the detection by the document and the switch by the
 });
 
 /** A witness's schedule on the state of the log; `run` returns the times at which it asked for a check. */
-function scheduled(log: Log, ignoresStrict = (_agent: string) => false) {
+function scheduled(log: Log) {
   const effects: Effect[] = [];
   const context = {
     get state() {
@@ -297,7 +297,6 @@ function scheduled(log: Log, ignoresStrict = (_agent: string) => false) {
   const preflights = new PreflightSchedule(context, {
     faultsOfAgent: () => [],
     hasServices: () => null,
-    ignoresStrict,
     whyNoVerdict: () => null,
     touch: () => undefined,
   });
@@ -384,18 +383,6 @@ test("a standby does not count if its majority needs the witness at the primary'
   const witnesses = input.config.witnesses.map((one) => (one.id === W[0] ? { ...one, site: A } : one));
   const { state, obstacles } = readinessOf(log.state, { ...input, config: { ...input.config, witnesses } });
   assert.deepEqual([state, ...obstacles.map(({ code }) => code)], ["not_ready", "standby_unseen"]);
-});
-
-test("an agent that would ignore `data.strict` stops a switch to its site", () => {
-  const faultsWith = (isStrict: boolean) => {
-    const sites = group().sites.map((at) => ({ ...at, agents: [at.site] }));
-    const fence = { kind: "agent", drainMs: 1000, promoteMs: 1000 } as const;
-    const shop = { ...group(), sites, fence, data: { lossBytes: null, applyMs: 1000, isStrict } };
-    const log = { state: { ...settled().state, config: config([shop]) } } as Log;
-    const faults = scheduled(log, (agent) => agent === "b").reported() ?? [];
-    return faults.map(({ site, stops }) => `${site} ${stops}`);
-  };
-  assert.deepEqual([faultsWith(false), faultsWith(true)], [[], ["b any_witness"]]);
 });
 
 const REFUSES: Fault = { step: "route", site: B, stops: "nobody", code: NOT_LISTENING, message: "port 80" };
