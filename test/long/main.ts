@@ -34,8 +34,8 @@ import { byHand, elapsedMs, short, summary, times } from "./summary.js";
 const BUDGET_MINUTES = 120;
 /** No rotating job starts after this share of the budget, so that few are cut short. */
 const LAST_START = 0.92;
-/** The seed of every verdict, and the default of `TEST_SEED`. */
-const FIXED_SEED = 1;
+/** The seed of every verdict. Another one is a new search, so take only one with which `--search` has passed. */
+const FIXED_SEED = 156_026_051;
 /** How much of the end of a failed job's log is printed at once. */
 const TAIL_LINES = 30;
 

@@ -75,7 +75,7 @@ const FUZZ_SHARDS = 12;
 /** The option of Node.js that gives fast-check the run's seed. The runner passes it on to the test file. */
 const SEED_PROPERTIES = `--import=${new URL("./seed-properties.js", import.meta.url)}`;
 
-/** Draws the rotation, and the seeds of a search: above those of a verdict, and small enough for `TEST_SEED`. */
+/** Draws the rotation, and the seeds of a search: above those that people type, and small enough for `TEST_SEED`. */
 export function seedOf(commit: string): number {
   return 1_000_000 + (Number.parseInt(commit.slice(0, 12), 16) % 900_000_000);
 }

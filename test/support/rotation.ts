@@ -1,5 +1,7 @@
 /**
- * What a long run can vary. `TEST_SEED` chooses random faults and inputs; only `.ci/long --search` changes it.
+ * What a long run can vary.
+ *
+ * `TEST_SEED` chooses random faults and inputs; `.ci/long` gives a fixed one, unless it searches.
  * `TEST_ALL=1` plays the ordeals at their full size.
  */
 const given = process.env["TEST_SEED"] || "1";
