@@ -142,7 +142,9 @@ function chosen(): Order[] {
 }
 
 const interruption = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort());
+// The harness, which is loaded to list its cases, would end this process at once.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
+  process.removeAllListeners(signal).on(signal, () => interruption.abort());
 // Whoever read the output has gone.
 process.stdout.on("error", () => interruption.abort());
 // Settings of the caller's would change what the record claims to have played.
