@@ -1,6 +1,6 @@
 /**
- * Who may import whom: each forbidden import or global, planted in a copy of the project's rules, fails the check that
- * `npm run check` makes. Otherwise nobody would notice a rule that no longer matches.
+ * The walls between the folders (import-rules.ts), and around the pure core (biome.json and the compiler). Each kind of
+ * violation is also planted, because otherwise nobody would notice a rule that no longer matches.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -18,6 +18,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { forbiddenImports } from "./import-rules.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const copy = mkdtempSync(join(tmpdir(), "pointsman-import-rules-"));
@@ -46,171 +47,96 @@ function run(
   return { status: result.status, output: result.stdout + result.stderr };
 }
 
-/** Lints all files in one run; gives the errors and warnings of each. */
-function lint(planted: readonly (readonly [file: string, text: string])[]): string[] {
-  const files = planted.map(([name, text], at) => {
-    const file = name.replace(/\.ts$/, `${at}.ts`);
+test("every source file imports only what import-rules.ts allows its folder", () => {
+  const files = ["src", "sim"]
+    .flatMap((top) =>
+      readdirSync(join(ROOT, top), { recursive: true, encoding: "utf8" }).map((file) => `${top}/${file}`),
+    )
+    .filter((file) => /\.tsx?$/.test(file));
+  assert.ok(files.length > 500, "the sources were found");
+  const forbidden = files.flatMap((file) =>
+    forbiddenImports(file, readFileSync(join(ROOT, file), "utf8")).map((name) => `${file} imports ${name}`),
+  );
+  assert.deepEqual(forbidden, []);
+});
+
+test("an import is noticed in each of its forms", () => {
+  for (const text of [
+    'import pino from "pino";',
+    'import * as pino from "pino";',
+    'import type { Logger } from "pino";',
+    'import {\n  // "One"; or two.\n  type Logger,\n} from "pino";',
+    'import "pino";',
+    'export { pino } from "pino";',
+    'export * from "pino";',
+    'type Log = import("pino").Logger;',
+    'const { pino } = await import(\n  "pino"\n);',
+    'const pino = require("pino");',
+  ])
+    assert.deepEqual(forbiddenImports("src/core/plan/x.ts", text), ["npm:pino"], text);
+});
+
+const PLANTED_IMPORTS = [
+  ["src/core/plan/x.ts", "node:fs"],
+  ["src/core/base/x.ts", "../model/state.js"],
+  ["src/core/raft/x.ts", "../model/state.js"],
+  ["src/core/model/agents/x.ts", "../../agent/agent.js"],
+  ["src/core/model/x.ts", "../../kinds/checks/tcp/driver.js"],
+  ["src/core/policy/x.ts", "../plan/plan.js"],
+  ["src/core/health/x.ts", "../raft/raft.js"],
+  ["src/core/agent/database/x.ts", "../../health/database/fitness.js"],
+  ["src/core/witness/x.ts", "../plan/steps.js"],
+  ["src/core/witness/replica/x.ts", "../members/membership.js"],
+  ["src/core/witness/members/x.ts", "../requests/pending-requests.js"],
+  ["src/core/witness/views/x.ts", "../witness.js"],
+  ["src/core/witness/views/x.ts", "../../health/verdict.js"],
+  ["src/core/witness/leases/x.ts", "../switching/reconciler.js"],
+  ["src/core/witness/switching/x.ts", "../leader.js"],
+  ["src/core/witness/status/x.ts", "../alerts/notifier.js"],
+  ["src/core/witness/status/x.ts", "../takeover/takeover.js"],
+  ["src/core/witness/alerts/x.ts", "../requests/request-handler.js"],
+  ["src/core/witness/requests/x.ts", "../witness.js"],
+  ["src/format/x.ts", "node:fs"],
+  ["src/io/net/x.ts", "../../kinds/checks/tcp/driver.js"],
+  ["src/kinds/checks/tcp/spec.ts", "./driver.js"],
+  ["src/kinds/checks/specs.ts", "zod"],
+  ["src/dashboard/server/x.ts", "../../cli/exit-codes.js"],
+  ["src/dashboard/page/x.tsx", "../server/files.js"],
+  ["src/agent/x.ts", "../witness/main.js"],
+  ["src/agent/host/bgp/x.ts", "../../../protocol/transport/transport.js"],
+  ["src/witness/steps/x.ts", "../../../sim/world.js"],
+  ["src/cli/x.ts", "../../test/support/until.js"],
+  ["sim/x.ts", "../src/witness/storage/storage.js"],
+  ["src/without-a-row/x.ts", "../core/base/ids.js"],
+] as const;
+
+for (const [file, from] of PLANTED_IMPORTS)
+  test(`${file} may not import ${from}`, () =>
+    assert.equal(forbiddenImports(file, `import type { X } from "${from}";`).length, 1));
+
+test("the linter refuses the clock, promises and dice in the core and in specs, and cycles anywhere", () => {
+  const planted = [
+    ["src/core/model/clock.ts", "export const x = Date.now();", "noRestrictedGlobals"],
+    ["src/core/witness/promise.ts", "export const x = Promise.resolve(1);", "noRestrictedGlobals"],
+    ["src/core/raft/dice.ts", "export const x = Math.random();", "noJsRestrictedProperties"],
+    ["src/kinds/checks/tcp/spec.ts", "export const x = Date.now();", "noRestrictedGlobals"],
+    ["src/io/a.ts", 'import { b } from "./b.js";\nexport const a = (): unknown => b;', "noImportCycles"],
+    ["src/io/b.ts", 'import { a } from "./a.js";\nexport const b = (): unknown => a;', "noImportCycles"],
+    ["src/io/allowed.ts", "export const x = Promise.resolve(Date.now() + Math.random());", undefined],
+  ] as const;
+  for (const [file, text] of planted) {
     mkdirSync(dirname(join(copy, file)), { recursive: true });
     writeFileSync(join(copy, file), text);
-    return file;
-  });
-  const { output } = run("biome", ["lint", "--reporter=github", "--max-diagnostics=none", ...files]);
-  for (const file of files) rmSync(join(copy, file));
-  const findings = output.split("\n").filter((line) => /^::(error|warning) /.test(line));
-  assert.notDeepEqual(findings, [], output);
-  return files.map((file) => findings.filter((line) => line.includes(`${file},`)).join("\n"));
-}
-
-/** Imports that a folder of core/witness may not make, even for a type. */
-const FORBIDDEN_IN_WITNESS = [
-  ["replica", "../members/membership.js"],
-  ["members", "../requests/pending-requests.js"],
-  ["leases", "../switching/reconciler.js"],
-  ["status", "../alerts/notifier.js"],
-  ["status", "../takeover/takeover.js"],
-  ["alerts", "../requests/request-handler.js"],
-  ["views", "../witness.js"],
-  ["switching", "../leader.js"],
-  ["requests", "../witness.js"],
-  ["views", "../../health/verdict.js"],
-  ["switching", "../../plan/steps.js"],
-];
-
-const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
-  [
-    "a node: module in the core",
-    "src/core/plan/x.ts",
-    'import { readFileSync } from "node:fs";\nexport const x = readFileSync;\n',
-    /noRestrictedImports|noNodejsModules/,
-  ],
-  [
-    "an npm package in the core",
-    "src/core/health/x.ts",
-    'import pino from "pino";\nexport const x = pino;\n',
-    /noRestrictedImports/,
-  ],
-  [
-    "a file that is read where bytes are judged",
-    "src/format/x.ts",
-    'import { readFileSync } from "node:fs";\nexport const x = readFileSync;\n',
-    /no files/,
-  ],
-  [
-    "the clock in the core",
-    "src/core/model/x.ts",
-    "export const x = (): number => Date.now();\n",
-    /noRestrictedGlobals.*Date/,
-  ],
-  [
-    "a promise in the core",
-    "src/core/witness/x.ts",
-    "export const x = Promise.resolve(1);\n",
-    /noRestrictedGlobals.*Promise/,
-  ],
-  [
-    "dice in the core",
-    "src/core/raft/x.ts",
-    "export const x = (): number => Math.random();\n",
-    /noJsRestrictedProperties.*Math\.random/,
-  ],
-  [
-    "policy importing plan",
-    "src/core/policy/x.ts",
-    'import { nextAction } from "../plan/plan.js";\nexport const x = nextAction;\n',
-    /never another part/,
-  ],
-  [
-    "health importing raft",
-    "src/core/health/x.ts",
-    'import { RawNode } from "../raft/raft.js";\nexport const x = RawNode;\n',
-    /never another part/,
-  ],
-  [
-    "the agent's database importing health",
-    "src/core/agent/database/x.ts",
-    'import { fitnessOf } from "../../health/database/fitness.js";\nexport const x = fitnessOf;\n',
-    /never another part/,
-  ],
-  [
-    "a folder of the model importing the agent",
-    "src/core/model/agents/x.ts",
-    'import { Agent } from "../../agent/agent.js";\nexport const x = Agent;\n',
-    /model sees base/,
-  ],
-  [
-    "raft importing the model",
-    "src/core/raft/x.ts",
-    'import { apply } from "../state-machine/apply.js";\nexport const x = apply;\n',
-    /raft sees base only/,
-  ],
-  [
-    "base importing anything",
-    "src/core/base/x.ts",
-    'import { apply } from "../state-machine/apply.js";\nexport const x = apply;\n',
-    /base imports nothing/,
-  ],
-  [
-    "witness importing an inner file of another part",
-    "src/core/witness/x.ts",
-    'import { stepsOf } from "../plan/steps.js";\nexport const x = stepsOf;\n',
-    /only through the file named after each/,
-  ],
-  ...FORBIDDEN_IN_WITNESS.map(
-    ([folder, path]) =>
-      [
-        `core/witness/${folder} importing ${path}`,
-        `src/core/witness/${folder}/x.ts`,
-        `import type { X } from "${path}";\nexport type Y = X;\n`,
-        /only its lower layer/,
-      ] as const,
-  ),
-  [
-    "a driver importing the simulator",
-    "src/witness/steps/x.ts",
-    'import { World } from "../../../sim/world.js";\nexport const x = World;\n',
-    /witness imports only the folders listed before it/,
-  ],
-  [
-    "the drivers of a host importing the wire",
-    "src/agent/host/x.ts",
-    'import { Transport } from "../../protocol/transport/transport.js";\nexport const x = Transport;\n',
-    /nothing of witnesses/,
-  ],
-  [
-    "the simulator importing a driver",
-    "sim/x.ts",
-    'import { openStorage } from "../src/witness/storage/storage.js";\nexport const x = openStorage;\n',
-    /its own drivers/,
-  ],
-  [
-    "io importing a kind's driver",
-    "src/io/net/x.ts",
-    'import { tcp } from "../../kinds/checks/tcp/driver.js";\nexport const x = tcp;\n',
-    /io imports only the folders listed before it/,
-  ],
-  [
-    "the agent importing the witness",
-    "src/agent/x.ts",
-    'import { run } from "../witness/main.js";\nexport const x = run;\n',
-    /agent imports only the folders listed before it/,
-  ],
-  [
-    "the dashboard importing the command",
-    "src/dashboard/server/x.ts",
-    'import { CliError } from "../../cli/exit-codes.js";\nexport const x = CliError;\n',
-    /dashboard imports only the folders listed before it/,
-  ],
-];
-
-const [allowed, ...forbidden] = lint([
-  ["src/core/plan/x.ts", 'import { epoch } from "../base/ids.js";\nexport const x = epoch(1);\n'],
-  ...FORBIDDEN.map(([, file, text]) => [file, text] as const),
-]);
-
-for (const [at, [what, , , reason]] of FORBIDDEN.entries())
-  test(`${what} fails the check`, () => assert.match(forbidden[at] ?? "", reason));
-
-test("what is allowed passes the same check", () => assert.equal(allowed, ""));
+  }
+  const { output } = run("biome", ["lint", "--reporter=github", ...planted.map(([file]) => file)]);
+  for (const [file] of planted) rmSync(join(copy, file));
+  for (const [file, , rule] of planted)
+    assert.equal(
+      new RegExp(`^::error title=lint/\\w+/(\\w+),file=.*${file},`, "m").exec(output)?.[1],
+      rule,
+      output,
+    );
+});
 
 test("timers, processes and consoles do not exist for the compiler in the core", () => {
   const path = join(copy, "src/core/base/x.ts");
