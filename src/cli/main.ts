@@ -8,7 +8,10 @@ import { COMMAND_BUNDLES } from "./bundles.js";
 // Before the rest of the program loads, which takes a while.
 await ignoreStraySignals();
 const [bundle] = Object.entries(COMMAND_BUNDLES).find(([, all]) => all.includes(process.argv[2] ?? "")) ?? [];
-const { runOnTerminal } = await loadBundled(bundle, () => import("./command-line.js"));
+const { runOnTerminal } =
+  bundle === undefined
+    ? await import("./command-line.js")
+    : loadBundled<typeof import("./command-line.js")>(bundle);
 
 /** Maximum wait for the process to exit on its own. Unit: ms. */
 const EXIT_WAIT_MS = 250;

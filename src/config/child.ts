@@ -6,7 +6,7 @@ import { ignoreStraySignals } from "../io/signals.js";
 import type { ConfigFiles } from "./load-in-child.js";
 
 await ignoreStraySignals();
-const { parseInProcess } = await loadBundled("config", () => import("./load-in-child.js"));
+const { parseInProcess } = loadBundled<typeof import("./load-in-child.js")>("config");
 // The YAML library reads a debugging variable for every token, which is slow in the real environment.
 process.env = { ...process.env };
 const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];
