@@ -16,8 +16,6 @@ const BUFFER_CHECK_MS = 100;
 const GROWTH_PERCENT = { usual: 40, duringChange: 300 };
 /** A configuration is expected to be in force this long after its trial starts. Unit: ms. */
 const CHANGE_MS = 10_000;
-/** How much of a function runs before it is compiled; `usual` is V8's default. Unit: bytes of bytecode. */
-const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
 
 /**
  * Tunes V8 for a process that does little but runs for years.
@@ -25,25 +23,15 @@ const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
  * The young generation keeps its current size: under any steady trickle of garbage it would grow to three times 16 MB,
  * and never shrink. The old generation is collected when it has grown by two fifths since the last collection; by
  * default, V8 lets it grow up to fourfold.
- *
- * Functions are compiled after a third of the usual work, because code that runs ten times a second would otherwise be
- * interpreted for many minutes. That costs 50% more CPU time in the first minute, and saves a quarter from the third
- * minute on.
  */
 export function tuneEngine(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
   collectAfterGrowth(GROWTH_PERCENT.usual);
-  compileAfter(COMPILE_BUDGET.early);
   collectBuffersEarly();
 }
 
 function collectAfterGrowth(percent: number): void {
   setFlagsFromString(`--heap-growing-percent=${percent}`);
-}
-
-function compileAfter(budget: number): void {
-  // Later versions of Node compile early by themselves, and print an error for this flag.
-  if (process.versions.node.startsWith("20.")) setFlagsFromString(`--interrupt-budget=${budget}`);
 }
 
 /**
@@ -64,14 +52,10 @@ function collectBuffersEarly(): void {
   everyBeat(BUFFER_CHECK_MS, check, { keepsAlive: false });
 }
 
-/**
- * With many probes, the young generation may grow again; otherwise each probe would be promoted to the old one.
- * Functions are no longer compiled early: they soon run often enough, and compiling so many at once delays a change.
- */
+/** With many probes, the young generation may grow again; otherwise each probe would be promoted to the old one. */
 export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {
   if (probesPerSecond <= MANY_PROBES_A_SECOND && targets <= MANY_TARGETS) return;
   setFlagsFromString("--semi-space-growth-factor=2");
-  compileAfter(COMPILE_BUDGET.usual);
 }
 
 let endOfChange: NodeJS.Timeout | undefined;
