@@ -33,6 +33,7 @@ ENV NODE_ENV=production \
     MALLOC_ARENA_MAX=2 \
     MALLOC_MMAP_THRESHOLD_=131072 \
     NODE_OPTIONS=--max-semi-space-size=4 \
+    NODE_USE_SYSTEM_CA=1 \
     UV_THREADPOOL_SIZE=16
 WORKDIR /opt/pointsman
 COPY --from=build /build/node_modules ./node_modules

@@ -60,7 +60,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
 
   function spawn(...words: string[]): Started {
     const child = host.spawn(["env", "-C", directory, ...words], {
-      env: { SSL_CERT_FILE: join(directory, "web.crt") },
+      env: { NODE_EXTRA_CA_CERTS: join(directory, "web.crt") },
     });
     const started: Started = { child, output: "" };
     for (const stream of [child.stdout, child.stderr]) stream?.on("data", (text) => (started.output += text));

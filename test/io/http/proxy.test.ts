@@ -2,19 +2,17 @@
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { syncBuiltinESMExports } from "node:module";
 import { connect, createServer as createTcpServer, type Socket } from "node:net";
-import { join } from "node:path";
 import { beforeEach, mock, type TestContext, test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import { connectHttp } from "../../../src/io/http/exchange.js";
 import { postWebhook } from "../../../src/io/http/webhook.js";
+import { trustOf } from "../../../src/io/net/trust.js";
 import { route53Zone } from "../../../src/kinds/routes/route53/api.js";
 import { expectEnd, listen } from "../../kinds/checks/kinds.fixture.js";
-import { scratchDirectory } from "../../support/directories.js";
 import { selfSigned, startHttpsServer } from "../../support/https-server.js";
 import { freePort } from "../../support/ports.js";
 import { clearProxyVariables } from "../../support/proxy-variables.js";
@@ -185,12 +183,8 @@ test("an https server that hangs up without an answer does not crash later reque
 
 test("the connection to the proxy may itself use TLS", async (t) => {
   const identity = await selfSigned(["127.0.0.1"]);
-  const trusted = join(scratchDirectory(t), "proxy.crt");
-  writeFileSync(trusted, identity.cert);
-  process.env["SSL_CERT_FILE"] = trusted;
-  // The system's authorities are reread after a minute.
-  const now = performance.now.bind(performance);
-  t.mock.method(performance, "now", () => now() + 61_000);
+  // As if it were one of the system's authorities.
+  (await trustOf(null)).context.addCACert(identity.cert);
   const server = createTlsServer(identity, (near) =>
     near.on("error", () => {}).once("data", (head) => tunnel(near, String(head))),
   );

@@ -1,5 +1,6 @@
 /**
- * HTTPS with a certificate of a company's own authority, which the system knows and node does not.
+ * HTTPS with a certificate of a company's own authority, which the system knows and Node.js does not, in the
+ * environment of the witness's unit.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -12,6 +13,11 @@ import { startHttpsServer } from "../../support/https-server.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 
 const SOURCES = new URL("../../../src/", import.meta.url);
+const UNIT = readFileSync(
+  new URL("../../../../examples/systemd/pointsman@.service", import.meta.url),
+  "utf8",
+);
+const SETTINGS = UNIT.match(/(?<=^Environment=).*/gm)?.flatMap((line) => line.split(" ")) ?? [];
 
 test("checks, providers and webhooks trust the system's authorities, or those of a file", {
   skip: skipWithoutNetns(),
@@ -34,15 +40,13 @@ test("checks, providers and webhooks trust the system's authorities, or those of
     const { code } = await zone.read(["www.example.com"], { timeoutMs, signal }).catch((error) => error);
     console.log(check.kind, hook.code, code === "api_tls" ? "refused" : "heard");
   `;
-  /** In a system of its own, where these are the authorities; node is told of none. */
+  /** In a system of its own, where these are the authorities. */
   const ask = async (system: string, own = ""): Promise<string> => {
     writeFileSync(join(dir, "system.pem"), system);
     const place = "/etc/ssl/certs";
     const mount = `mount -t tmpfs none ${place} && cp ${dir}/system.pem ${place}/ca-certificates.crt && exec "$@"`;
-    const { NODE_EXTRA_CA_CERTS: _, SSL_CERT_FILE: __, ...env } = process.env;
-    const node = [process.execPath, "--input-type=module", "-e", script, own];
+    const node = ["env", "-i", ...SETTINGS, process.execPath, "--input-type=module", "-e", script, own];
     const child = spawn("unshare", ["-m", "sh", "-c", mount, "sh", ...node], {
-      env,
       stdio: ["ignore", "pipe", "inherit"],
     });
     let said = "";
