@@ -154,7 +154,7 @@ scenario("F9: an agent that no longer has the group does not block a restored cl
   scene.host("b-1").groups = [];
   scene.crash("b-1");
   hear();
-  scene.movesTo("b");
+  scene.until("the fence ends", () => scene.group()?.ticket.site === "b");
 });
 
 /** Site a goes on serving for an earlier cluster. No switch to b would begin (M5), but a fence would also wait. */
