@@ -117,7 +117,8 @@ test("a lost site is down since it failed, not since the takeover or the voters'
   assert.match(JSON.stringify(page().overview), /down for 2 m/);
   repair();
   scene.primary.start();
-  assert.ok(happens(() => report().sites[0]?.verdict === "up", 30_000));
+  // A witness dates a failure by its own probes, so each must have seen the site up.
+  assert.ok(happens(() => report().sites[0]?.targets.every(({ up }) => up.length === 3) === true, 30_000));
   world.outside.set("shop/a/web", "refused");
   world.run(5000);
   assert.match(JSON.stringify(page().overview), /down for [\d.]+ s/);
