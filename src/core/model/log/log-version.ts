@@ -6,8 +6,9 @@
  * the command `upgrade` once every member has reported that it can read a higher one (witness/members/upgrade.ts). A
  * witness can be downgraded until then, and not after.
  *
- * A new log begins at version 0, and a stored one may have any version. Running witnesses all read `PREVIOUS_RELEASE`'s,
- * so a leader raises an older log at once. Only the state machine, which replays old entries, asks for versions below it.
+ * A new log begins at version 0, and a stored one may have any version. Every running witness reads that of
+ * `PREVIOUS_RELEASE`, so a leader raises an older log at once. Only the state machine, which replays old entries, asks
+ * about earlier versions.
  *
  * To put something new into the log, mark its shape with the version that the next release brings (`since` in shape.ts
  * and in the spec of a kind). The leader then writes it only when the log has that version. Until then, a request is

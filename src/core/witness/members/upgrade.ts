@@ -5,7 +5,7 @@
  * recently and can read the next one: this includes learners, and a member that is down blocks the upgrade, because it
  * may come back with its former release. This is kept in memory only: a new leader hears from everyone within a moment.
  *
- * No witness older than the previous release is listened to, so raising a log to that release's version waits for nobody.
+ * Witnesses older than the previous release are refused, so raising a log to that release's version waits for nobody.
  */
 import { type NodeId, nodeId, type WitnessId } from "../../base/ids.js";
 import { type Refusal, refuse } from "../../model/admin.js";

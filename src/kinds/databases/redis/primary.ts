@@ -1,3 +1,4 @@
+/** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataHistory } from "../../../core/model/database/history.js";
 import type { Promote } from "../contract.js";
