@@ -42,6 +42,11 @@ cp -al "%{stage}/." "%{buildroot}"
 /usr/share/fish/vendor_completions.d/*
 /usr/share/zsh/site-functions/*
 
+%pre
+[ "$1" -gt 1 ] || exit 0
+set -- upgrade
+@preinst@
+
 %post
 # Only this script is told reliably whether it is part of an upgrade.
 if [ "$1" -gt 1 ] && [ -d /run/systemd/system ]; then touch /run/pointsman.upgraded; fi

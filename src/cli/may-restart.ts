@@ -1,6 +1,6 @@
 /**
  * For the scripts of a package: `node may-restart.js UNIT` ends with 0 if the witness in that systemd unit may be
- * restarted now. Otherwise it says why not, and what is left to do. The witness may be of an older release.
+ * restarted now. Otherwise it says why not, and what is left to do. The witness may be of the previous release.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";

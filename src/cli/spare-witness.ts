@@ -55,7 +55,7 @@ export function whyNeededNow(status: StatusReport, report: MembersReport): strin
   const isFit = ({ member, progress }: MemberReport): boolean => {
     if (member.node === report.leaderNode) return true;
     if (report.witness === report.leader) return isCaughtUp(progress, report.lastIndex);
-    // A follower of 0.3.0 cannot fetch the leader's report, but the log says whom the leader hears.
+    // The leader's report did not arrive in time, but the log says whom the leader hears.
     return status.witnesses.some(({ witness, stale }) => witness === member.witness && !stale);
   };
   const needed = Math.floor(voters.length / 2) + 1;
