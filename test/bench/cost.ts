@@ -2,7 +2,7 @@
  * `npm run bench -- cost`: processor time and memory of the witnesses, at rest and for each write, on a machine that
  * does other things too. `--against DIR` compares with another checkout that is built: so a change is judged.
  *
- *   --against DIR  the other checkout, or a release such as 0.3.0
+ *   --against DIR  the other checkout, or a release such as 0.5.0
  *   --tls          the witnesses of this checkout require TLS
  *   --turns N      of each checkout (default 4)
  *   --idle N       seconds at rest in each turn (default 60)

@@ -8,7 +8,7 @@
  *   --version NAME  debian (default), newest, or the directory with the server's programs
  *   --rounds N      instead of the cases: so many random faults on one deployment, with `loss: none` or else 1MB
  *   --seed N        chooses those faults (default 1)
- *   --root DIR      deploy another built checkout, or a release such as 0.3.0
+ *   --root DIR      deploy another built checkout, or a release such as 0.5.0
  *   --bail          stop at the first case that fails
  *
  * A case that loses a row without account, or lets two databases acknowledge at once, fails and gives no figures.

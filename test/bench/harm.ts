@@ -10,7 +10,7 @@
  *   --outage N      seconds without any witness in the long outage, which is played once (default 300)
  *   --profile NAME  wan or fast. Default: wan, and then the reloads and the upgrade with fast
  *   --root DIR      measure another built checkout
- *   --against DIR   compare the failovers with this built checkout, or a release such as 0.2.0
+ *   --against DIR   compare the failovers with this built checkout, or a release such as 0.5.0
  *
  * The last line is one JSON object. Exit code 1: two hosts served at once. POINTSMAN_E2E_KEEP names a folder for the
  * logs. The tests in test/e2e/ordeals play the same events, and judge them.

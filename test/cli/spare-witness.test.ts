@@ -5,7 +5,7 @@ import type { ClusterShape } from "../../sim/document.js";
 import { whyNeededNow } from "../../src/cli/spare-witness.js";
 import { cluster } from "./simulated-cluster.js";
 
-/** `fromLeader` false: as with a release whose followers cannot fetch the leader's report. */
+/** `fromLeader` false: as when the leader's report does not arrive. */
 async function judge(context: TestContext, shape: Partial<ClusterShape>, own: string) {
   const { hosts, world, printed, turnTo } = await cluster(context, { ...shape, oneCheck: true });
   const ask = async (witness: string, line: string) => {

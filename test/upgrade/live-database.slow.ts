@@ -1,38 +1,30 @@
 /**
- * Sets PostgreSQL up with a release's .deb and its own guide, and upgrades each machine while a client writes.
+ * Sets PostgreSQL up with the latest release's .deb and its own guide, and upgrades each machine while a client writes.
  * `npm run release` runs this with the packages that it has made.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { type TestContext, test } from "node:test";
-import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
+import { test } from "node:test";
 import { act } from "../e2e/harness/act.js";
 import { MACHINES, VIP } from "../e2e/harness/lab/addresses.js";
 import { packagedDeb, releasedDeb } from "../e2e/harness/lab/debs.js";
 import { Lab, skipLab } from "../e2e/harness/lab/lab.js";
 import type { Machine } from "../e2e/harness/lab/machine.js";
-import { scratchDirectory } from "../support/directories.js";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
-import { THIS } from "./packages.js";
-import { LATEST, type Released, skipWithoutHistory, WITH_INIT } from "./released.js";
+import { LATEST, skipWithoutHistory } from "./released.js";
 
 const UNIT = "postgresql@15-main";
 const CLIENT = `psql -h ${VIP} -U shop -q -v ON_ERROR_STOP=1 postgres`;
 const SLOWLY = { everyMs: 500 };
-const skip = skipLab() || skipWithout("/usr/bin/pg_createcluster");
-/** The latest release, and also an earlier one for as long as only that makes the log's version rise. */
-const FROM = new Set([WITH_INIT.findLast(({ logVersion }) => logVersion < LOG_VERSION) ?? LATEST, LATEST]);
+const skip = skipLab() || skipWithout("/usr/bin/pg_createcluster") || skipWithoutHistory(LATEST);
 
 const sql = (host: Machine, query: string): Promise<string> =>
   host.run(`cd /; runuser -u postgres -- psql -qAtc "${query}"`);
 
 /** The code blocks of the installed package's guide, with the lab's addresses. */
 async function guideOn(machine: Machine): Promise<string[]> {
-  // Up to 0.4.0, the setup from files is part of the guide to PostgreSQL.
-  const show = "cat database-files.md 2>/dev/null || cat postgresql.md";
-  const guide = (await machine.run(`cd /usr/share/doc/pointsman/docs/guides; ${show}`))
+  const guide = (await machine.run("cat /usr/share/doc/pointsman/docs/guides/database-files.md"))
     .replaceAll("10.3.0.10", MACHINES.c[0])
     .replaceAll("192.0.2.10", VIP)
     .replaceAll("eth0", "eth1");
@@ -49,14 +41,8 @@ async function installPostgresql(host: Machine): Promise<void> {
     systemctl enable --now ${UNIT}`);
 }
 
-function debOf(release: Released, t: TestContext): Buffer {
-  if (release === LATEST) return releasedDeb();
-  const words = [scratchDirectory(t, "deb"), release.version];
-  return readFileSync(execFileSync(`${THIS}/.ci/release/old-deb`, words, { encoding: "utf8" }).trim());
-}
-
-function upgradeFrom(release: Released, t: TestContext): Promise<void> {
-  const [released, next] = [debOf(release, t), packagedDeb()];
+test(`a database of ${LATEST.version} is upgraded under a writing client`, { skip }, (t) => {
+  const [released, next] = [releasedDeb(), packagedDeb()];
   return Lab.with({ service: VIP, machines: ["c"], deb: released }, async (lab) => {
     const [a, b, c] = [lab.machine("web-a"), lab.machine("web-b"), lab.machine("c")];
     const [both = "", atA = "", atB = "", init = "", data, database, units = ""] = await guideOn(c);
@@ -78,10 +64,7 @@ function upgradeFrom(release: Released, t: TestContext): Promise<void> {
       host.write("/tmp/pointsman.deb", deb);
       host.hasRelease = deb === released;
       assert.doesNotMatch(await host.run("dpkg --install /tmp/pointsman.deb 2>&1"), /^pointsman: /m);
-      // A leader of an older release tells only its own machine how far the logs are.
-      const logs = async (at: Machine): Promise<void> =>
-        assert.match(await at.run("pointsman members"), /(?:\b(?:complete|leads)\b.*){3}/s);
-      await until("every log is complete", () => Promise.any([a, b, c].map(logs)).then(() => true), SLOWLY);
+      await c.shows("members", /(?:\b(?:complete|leads)\b.*){3}/s);
     };
     const upgrade = async (host: Machine): Promise<void> => {
       await install(host, next);
@@ -108,7 +91,7 @@ function upgradeFrom(release: Released, t: TestContext): Promise<void> {
       await c.shows("status", /ready: would fail over to b/);
       await writeOneMore();
       await lab.servedBy("a");
-      assert.equal(await a.run("pointsman --version"), release.version);
+      assert.equal(await a.run("pointsman --version"), LATEST.version);
     });
 
     await act(t, "the standby's host is upgraded, and goes back", async () => {
@@ -129,8 +112,6 @@ function upgradeFrom(release: Released, t: TestContext): Promise<void> {
         `bash <<'END'\nwhile sleep 5; do echo .; done &\n{ ${inserts}; echo $row > /tmp/rows; } | ${CLIENT}; code=$?; kill $!; exit $code\nEND`,
       );
       for (const host of [c, b, a]) await upgrade(host);
-      if (release.logVersion < LOG_VERSION)
-        await c.shows("history", new RegExp(`can read log version (?!${release.logVersion}\\b)`));
       const isEnough = async (): Promise<boolean> =>
         Number(await sql(a, "SELECT count(*) FROM orders")) > rows + 100;
       await until("the client has written enough", isEnough, SLOWLY);
@@ -160,13 +141,4 @@ function upgradeFrom(release: Released, t: TestContext): Promise<void> {
       await hasAllRows(a);
     });
   });
-}
-
-for (const release of FROM)
-  test(
-    `a database of ${release.version} is upgraded under a writing client`,
-    {
-      skip: skip || skipWithoutHistory(release),
-    },
-    (t) => upgradeFrom(release, t),
-  );
+});

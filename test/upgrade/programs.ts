@@ -69,7 +69,7 @@ export async function answersTo(
   return answers;
 }
 
-/** The answers to every command of 0.1.0 that asks witnesses. The group ends at the other site. */
+/** The answers to the commands that ask witnesses. The group ends at the other site. */
 export async function everyVerb(root: string, cluster: Cluster): Promise<Answers> {
   const { ticket } = await cluster.group(await cluster.leader());
   const to: SiteName = ticket.site === "a" ? "b" : "a";
@@ -91,7 +91,7 @@ export async function everyVerb(root: string, cluster: Cluster): Promise<Answers
   return new Map([...reads, writes, moved, handed].flatMap((answers) => [...answers]));
 }
 
-/** A selection for the gate, where each start of the command counts. Needs 0.2.0. The group ends at site b. */
+/** A selection for the gate, where each start of the command counts. The group ends at site b. */
 export async function mainVerbs(root: string, cluster: Cluster): Promise<Answers> {
   const reads = await Promise.all([
     answersTo(root, cluster, [["status"], ["history", GROUP, "--details"], ["members"]]),

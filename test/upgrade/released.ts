@@ -1,7 +1,8 @@
 /**
  * The releases that users have, as packages built from the git history.
  *
- * The next release needs an entry in `RELEASES`, a new `LATEST`, a test file, and its samples (make-samples.ts).
+ * Only `LATEST` runs beside this build. The others are here for the files that they wrote, and to be refused.
+ * The next release needs an entry in `RELEASES`, a new `LATEST`, and its samples (make-samples.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
@@ -57,12 +58,6 @@ export const RELEASES = {
 
 export const LATEST: Released = RELEASES["0.5.0"];
 
-/** All but the first, which had no TLS, library or `init`. */
-export const WITH_INIT: readonly Released[] = Object.values(RELEASES).slice(1);
-
-/** The gate upgrades only from these, so that it does not grow with every release. The slow tier has the others. */
-export const RECENT: readonly Released[] = Object.values(RELEASES).slice(-2);
-
 /** The archive of files that the release wrote. */
 export function samplesOf({ commit }: Released): string {
   return join(THIS, "test/upgrade/samples", `${commit.slice(0, 7)}.tgz`);
@@ -84,7 +79,7 @@ export function skipWithoutHistory(release: Released): string | false {
 }
 
 /** Makes the release's package in `folder`, as `npm pack` does in a checkout of it; gives the path of the file. */
-export function packReleased(release: Released, folder: string): string {
+function packReleased(release: Released, folder: string): string {
   const missing = missingHistory(release);
   if (missing !== null) throw new Error(missing);
   const root = temporaryDirectory("released");
@@ -106,7 +101,10 @@ export function packReleased(release: Released, folder: string): string {
   }
 }
 
-/** The release's installed package. It is built on first use and shared by all test files: do not write to it. */
+/**
+ * The release's installed package; the packed file lies in the project's folder. It is built on first use and shared by
+ * all test files: do not write to it.
+ */
 export function installReleased(release: Released): Installed {
   const project = join(CACHE, release.commit);
   if (existsSync(project)) return installedIn(project);

@@ -6,7 +6,6 @@ import {
   meet,
   returnBehindCut,
   says,
-  sudo,
   takeOver,
   threeVoters,
 } from "../e2e/harness/takeover-acts.js";
@@ -14,41 +13,36 @@ import { type Written, withDeployment } from "../e2e/harness/tickets/deployment.
 import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
-import { installReleased, RELEASES, skipWithoutHistory, WITH_INIT } from "./released.js";
+import { installReleased, LATEST, skipWithoutHistory } from "./released.js";
 
 function edit(document: Written): void {
   document.groups[GROUP] = { ...document.groups[GROUP], stability: "1s", holdDown: "1s" };
 }
 
-for (const release of WITH_INIT)
-  test(`witnesses and agents of ${release.version} yield to a takeover, and rejoin`, {
-    skip: skipWithoutHistory(release) || skipTickets(),
-    timeout: 600_000,
-  }, async (t) => {
-    await withDeployment({ root: installReleased(release).root, edit }, async (on) => {
-      const lost = ["a", "c"] as const;
-      const knowsTakeovers = release !== RELEASES["0.2.0"];
-      await on.ready();
-      await loseMajority(on);
-      on.host("b").install(THIS);
-      if (!knowsTakeovers)
-        assert.match(await sudo(on, "pointsman takeover --to b", 3), /upgrade and restart that witness/);
-      await on.witness("b").restart();
-      await says(on, "pointsman status", /NO LEADER/);
-      await takeOver(t, on);
-      await returnBehindCut(on);
-      const stoppedMs = await meet(t, on, () => on.network.lab.heal());
-      for (const place of lost)
-        await until(`w-${place} follows w-b`, async () => (await on.status(place)).raft.leader === "w-b");
-      if (knowsTakeovers) await threeVoters(t, on);
-      else await says(on, "pointsman status", /w-a .* runs an older release/);
-      for (const place of lost) {
-        on.host(place).install(THIS);
-        await on.witness(place).restart();
-      }
-      await threeVoters(t, on);
-      await on.ready();
-      assert.deepEqual(on.shuts("b"), []);
-      assert.equal(on.kernels.a.at(-1)?.atMs, stoppedMs, "site a has served again");
-    });
+test(`witnesses and agents of ${LATEST.version} yield to a takeover, and rejoin`, {
+  skip: skipWithoutHistory(LATEST) || skipTickets(),
+  timeout: 600_000,
+}, async (t) => {
+  await withDeployment({ root: installReleased(LATEST).root, edit }, async (on) => {
+    const lost = ["a", "c"] as const;
+    await on.ready();
+    await loseMajority(on);
+    on.host("b").install(THIS);
+    await on.witness("b").restart();
+    await says(on, "pointsman status", /NO LEADER/);
+    await takeOver(t, on);
+    await returnBehindCut(on);
+    const stoppedMs = await meet(t, on, () => on.network.lab.heal());
+    for (const place of lost)
+      await until(`w-${place} follows w-b`, async () => (await on.status(place)).raft.leader === "w-b");
+    await threeVoters(t, on);
+    for (const place of lost) {
+      on.host(place).install(THIS);
+      await on.witness(place).restart();
+    }
+    await threeVoters(t, on);
+    await on.ready();
+    assert.deepEqual(on.shuts("b"), []);
+    assert.equal(on.kernels.a.at(-1)?.atMs, stoppedMs, "site a has served again");
   });
+});

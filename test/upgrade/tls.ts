@@ -10,28 +10,6 @@ import { Writers } from "../e2e/harness/writers.js";
 import { until } from "../support/until.js";
 import { expectNothingLost, primaries, type Rolling, untilEnoughWrites } from "./rolling.js";
 
-/** With one member on the released build, whoever leads and whoever is asked. */
-export async function expectNoGrant(scene: TicketsScene, { builds }: Rolling): Promise<void> {
-  const grant = {
-    kind: "access_grant",
-    name: "ci",
-    role: "viewer",
-    sha256: "0".repeat(64),
-    expiresWallMs: 1,
-    by: "e2e",
-  } as const;
-  const upgraded = WITNESSES.filter((id) => builds.get(id) === "this");
-  for (const leader of WITNESSES) {
-    await scene.lead(leader);
-    for (const id of upgraded)
-      await until(`${id} refuses while ${leader} leads`, async () => {
-        const answer = await scene.cluster.ask(id, grant);
-        return answer.kind === "refused" && answer.code === "older_release";
-      });
-  }
-  await scene.cluster.leader(WITNESSES);
-}
-
 /** All witnesses and agents run this build, and site a serves. `group` is written to meanwhile. */
 export async function changeOverAndBack(scene: TicketsScene, rolling: Rolling, group: string): Promise<void> {
   const { cluster } = scene;

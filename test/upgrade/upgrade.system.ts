@@ -1,5 +1,5 @@
-/** Clusters of the recent releases are upgraded, and their old clients go on working. */
+/** A cluster of the latest release is upgraded, and its old clients go on working. */
 import { testOldClients } from "./old-clients.js";
-import { RECENT } from "./released.js";
+import { LATEST } from "./released.js";
 
-for (const release of RECENT) testOldClients(release);
+testOldClients(LATEST);

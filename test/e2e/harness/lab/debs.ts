@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
 import { pack, THIS } from "../../../upgrade/packages.js";
-import { LATEST } from "../../../upgrade/released.js";
+import { LATEST, type Released } from "../../../upgrade/released.js";
 
 /** Holds the newest package of each kind. `npm ci` empties it. */
 const CACHE = join(THIS, "node_modules/.cache/pointsman-debs");
@@ -37,12 +37,12 @@ export function packagedDeb(): Buffer {
   return deb;
 }
 
-/** The .deb of the latest release. */
-export function releasedDeb(): Buffer {
+/** The .deb of a release. */
+export function releasedDeb(release: Released = LATEST): Buffer {
   const given = process.env["POINTSMAN_OLD_DEB"];
-  return given === undefined
-    ? cached("released", LATEST.commit, [".ci/release/old-deb"])
-    : readFileSync(given);
+  if (given !== undefined && release === LATEST) return readFileSync(given);
+  const build = ["sh", "-c", `.ci/release/old-deb "$0" ${release.version}`];
+  return cached(release.version, release.commit, build);
 }
 
 function debOfCheckout(): Buffer {

@@ -1,5 +1,0 @@
-/** Upgrades from release 0.2.0. */
-import { RELEASES } from "./released.js";
-import { upgradeTests } from "./upgrade-tests.js";
-
-upgradeTests(RELEASES["0.2.0"]);
