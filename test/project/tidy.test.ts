@@ -12,7 +12,13 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const WIDTH = 120;
 
 /** Started as programs: what package.json names, and tests. */
-const PROGRAMS = ["package.json", "Dockerfile", ".ci/long", ".ci/release/debian/postinst"]
+const PROGRAMS = [
+  "package.json",
+  "Dockerfile",
+  ".ci/long",
+  ".ci/release/packages",
+  ".ci/release/debian/postinst",
+]
   .map((file) => readFileSync(join(ROOT, file), "utf8"))
   .join();
 /** Where the page of a run begins, in a browser: sim/page/page.ts puts it there. */

@@ -1,4 +1,4 @@
-/** A cluster with agents is upgraded from the latest release, rolled back halfway, upgraded again, and then given TLS. */
+/** A cluster with agents is upgraded, rolled back halfway, upgraded again, and then given TLS. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";

@@ -1,6 +1,6 @@
 /**
- * A cluster of this build starts on the files that each release wrote, shows what that release read from them, and fails
- * over. A sample has one witness's directory, so the other two get copies of its log.
+ * A cluster of this build starts on the files that each release wrote, shows what that release read from them, and
+ * fails over. A sample has one witness's directory, so the other two get copies of its log.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync } from "node:child_process";

@@ -1,4 +1,4 @@
-/** Processes of the release before the latest: the package refuses to upgrade beside them, and witnesses refuse them. */
+/** Processes that are too old: the package refuses to upgrade beside them, and witnesses refuse them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { act } from "../e2e/harness/act.js";
