@@ -26,7 +26,7 @@ export async function cluster(
   more: Partial<ClusterConfig> = {},
   release = THIS_RELEASE,
 ) {
-  const plain = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
+  const plain = documentOf({ ...SMALL_CLUSTER, agents: 1, tickMs: 50, ...shape });
   const groups = plain.groups.map((group) => ({ ...group, mode: isObserved ? "observe" : group.mode }));
   const config = { ...plain, groups, ...more };
   const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5], release });
