@@ -19,19 +19,21 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { clearProxyVariables } from "./support/proxy-variables.js";
 import { type FileReport, runFile } from "./support/run-file.js";
+import { mayShare, runShared } from "./support/shared-process.js";
 import { withSourceLines } from "./support/source-lines.js";
 import { testFiles } from "./support/test-files.js";
 
 /** How many of the slowest files are named at the end of a long run. */
 const SLOWEST = 10;
 /** Many files mostly wait for sockets and timers. */
-const FILES_AT_ONCE = Math.min(2 * availableParallelism(), 16);
+const PROCESSES_AT_ONCE = Math.min(2 * availableParallelism(), 16);
 
 interface Report extends FileReport {
   readonly file: string;
 }
 
 const root = fileURLToPath(new URL(".", import.meta.url));
+const reports: Report[] = [];
 
 function tell({ file, passed, skipped, failures, output, seconds }: Report): void {
   const verdict = failures.length === 0 ? "ok  " : "FAIL";
@@ -52,26 +54,33 @@ function onFailure(name: string, error: string): void {
   console.log(`failed: ${name}\n${withSourceLines(error)}`);
 }
 
-/** Runs the files, so many at a time. */
-async function runAll(files: readonly string[], atOnce: number): Promise<Report[]> {
-  const waiting = [...files];
-  const reports: Report[] = [];
-  const work = async (): Promise<void> => {
-    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const maySkip = !file.endsWith(".test.js") && process.env["CI"] !== "true";
-      const report = {
-        file,
-        ...(await runFile(join(root, file), { cases, maySkip, limitMs, onPass, onFailure })),
-      };
-      reports.push(report);
-      tell(report);
-    }
-  };
-  await Promise.all(Array.from({ length: atOnce }, work));
-  return reports;
+function record(path: string, result: FileReport): void {
+  const report = { file: path.replace(root, ""), ...result };
+  reports.push(report);
+  tell(report);
 }
 
-function summarize(reports: readonly Report[]): number {
+const compiled = (file: string): string => join(root, file.replace(/ts$/, "js"));
+
+async function runOne(file: string): Promise<void> {
+  const maySkip = !file.endsWith(".test.ts") && process.env["CI"] !== "true";
+  record(compiled(file), await runFile(compiled(file), { cases, maySkip, limitMs, onPass, onFailure }));
+}
+
+/** Runs the files, several at a time. Those that may share a process get one for each core. */
+async function runAll(files: readonly string[]): Promise<void> {
+  const shared = files.length > PROCESSES_AT_ONCE ? files.filter(mayShare) : [];
+  const shares = Math.min(PROCESSES_AT_ONCE / 2, shared.length);
+  const waiting = files.filter((file) => !shared.includes(file));
+  const work = async (worker: number): Promise<void> => {
+    const share = shared.filter((_, at) => at % shares === worker);
+    if (share.length > 0) await runShared(share.map(compiled), limitMs, record);
+    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) await runOne(file);
+  };
+  await Promise.all(Array.from({ length: PROCESSES_AT_ONCE }, (_, worker) => work(worker)));
+}
+
+function summarize(): number {
   const count = (of: (report: Report) => number): number =>
     reports.reduce((sum, report) => sum + of(report), 0);
   if (reports.length > SLOWEST) {
@@ -114,9 +123,9 @@ const limitMs = Number(minutes) * 60_000;
 const tiers = chosen.system || chosen.slow ? Object.keys(chosen) : ["test"];
 const matches = (file: string, any: readonly string[]): boolean =>
   any.some((word) => `test/${file}`.includes(word));
-const files = testFiles(tiers)
-  .filter((file) => (words.length === 0 || matches(file, words)) && !matches(file, except))
-  .map((file) => file.replace(/ts$/, "js"));
+const files = testFiles(tiers).filter(
+  (file) => (words.length === 0 || matches(file, words)) && !matches(file, except),
+);
 if (files.length === 0)
   refuse(
     `no .${tiers.join(" or .")} file matches ${words.join(" ")}; --system and --slow select the other tiers`,
@@ -126,14 +135,15 @@ if (files.length > 1 && (cases.length > 0 || reportFile !== undefined))
 if (!(limitMs > 0)) refuse(`--minutes is "${minutes}", but must be a positive number`);
 clearProxyVariables();
 process.env["UV_THREADPOOL_SIZE"] ??= "16";
+// Every process would parse these certificates at its start, and the first tier connects only to itself.
+if (tiers.includes("test")) delete process.env["NODE_EXTRA_CA_CERTS"];
+// The test processes inherit these flags. They end too soon to gain from optimizing any but their hottest functions.
+// Later versions of Node.js have a cheaper compiler for the others, and refuse the first flag.
+if (!chosen.slow && process.versions.node.startsWith("20."))
+  process.execArgv.push("--interrupt-budget=1000000", "--min-semi-space-size=16");
 /** Clusters and the fuzzer need more of the machine than a quarter. */
-const runsAlone = (file: string): boolean => /^(e2e|upgrade|fuzz)\/.*\.(system|slow)\.js$/.test(file);
-const reports = [
-  ...(await runAll(
-    files.filter((file) => !runsAlone(file)),
-    FILES_AT_ONCE,
-  )),
-  ...(await runAll(files.filter(runsAlone), 1)),
-];
+const runsAlone = (file: string): boolean => /^(e2e|upgrade|fuzz)\/.*\.(system|slow)\.ts$/.test(file);
+await runAll(files.filter((file) => !runsAlone(file)));
+for (const file of files.filter(runsAlone)) await runOne(file);
 if (reportFile !== undefined) writeFileSync(reportFile, JSON.stringify(reports[0]?.failedCases));
-process.exit(summarize(reports) === 0 ? 0 : 1);
+process.exit(summarize() === 0 ? 0 : 1);

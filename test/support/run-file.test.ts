@@ -11,19 +11,38 @@ const folder = temporaryDirectory("run-file");
 after(() => removeDirectory(folder));
 
 /** In a process of its own, because Node.js refuses to start a run inside a test. */
-function reportOf(source: string, cases: string[] = []): FileReport {
-  const [file, runner] = [join(folder, "file.mjs"), join(folder, "runner.mjs")];
+function printedBy(program: string): string {
+  const runner = join(folder, "runner.mjs");
+  writeFileSync(runner, program);
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  return execFileSync(process.execPath, [runner], { env, encoding: "utf8" });
+}
+
+function testFile(name: string, source: string): string {
   const prelude =
     'import { describe, test } from "node:test"; const fail = () => { throw new Error("no"); };';
-  writeFileSync(file, `${prelude}\n${source}`);
-  writeFileSync(
-    runner,
-    `import { runFile } from ${JSON.stringify(new URL("./run-file.js", import.meta.url).href)};
+  writeFileSync(join(folder, name), `${prelude}\n${source}`);
+  return join(folder, name);
+}
+
+const urlOf = (module: string): string => JSON.stringify(new URL(module, import.meta.url).href);
+
+function reportOf(source: string, cases: string[] = []): FileReport {
+  return JSON.parse(
+    printedBy(`import { runFile } from ${urlOf("./run-file.js")};
     const options = { cases: ${JSON.stringify(cases)}, maySkip: false, limitMs: 600_000 };
-    console.log(JSON.stringify(await runFile(${JSON.stringify(file)}, options)));`,
+    console.log(JSON.stringify(await runFile(${JSON.stringify(testFile("file.mjs", source))}, options)));`),
   );
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  return JSON.parse(execFileSync(process.execPath, [runner], { env, encoding: "utf8" }));
+}
+
+/** A line for each report of a shared process: the file, how many cases passed, and the verdict. */
+function sharedReportsOf(...sources: string[]): string[] {
+  const paths = sources.map((source, at) => testFile(`${at}.mjs`, source));
+  return printedBy(`import { runShared } from ${urlOf("./shared-process.js")};
+    await runShared(${JSON.stringify(paths)}, 600_000, (path, { passed, failures }) =>
+      console.log(path.split("/").at(-1), passed, failures.length === 0 ? "ok" : "failed"));`)
+    .trimEnd()
+    .split("\n");
 }
 
 const MIXED = `
@@ -64,4 +83,40 @@ test("a file that plays nothing fails, and so does an error after its case has e
 
 test("a skipped case fails where none may skip", () => {
   assert.match(reportOf('test("a", { skip: "no root" }, () => {});').failures[0]?.name ?? "", /no root/);
+});
+
+const PASSES = 'test("a", () => {});';
+
+test("files that share a process each have their own cases and verdict", () => {
+  const reports = sharedReportsOf(
+    MIXED,
+    `${PASSES} ${LATER} ${PASSES}`,
+    "",
+    `${PASSES} fail();`,
+    `describe("suite", fail); ${PASSES}`,
+    `${PASSES} test("b", { skip: true }, () => {});`,
+    PASSES,
+  );
+  assert.deepEqual(reports.slice(0, 7), [
+    "0.mjs 2 failed",
+    "1.mjs 2 ok",
+    "2.mjs 0 failed",
+    "3.mjs 1 failed",
+    "4.mjs 1 failed",
+    "5.mjs 1 failed",
+    "6.mjs 1 ok",
+  ]);
+});
+
+test("a shared process fails if it stops early, or has an error after a case has ended", () => {
+  for (const source of [
+    "process.exit(0);",
+    'test("a", () => process.exit(0));',
+    `test("a", () => void setTimeout(fail, 1)); test("b", async () => { ${LATER} });`,
+  ])
+    assert.match(
+      sharedReportsOf(PASSES, source, PASSES).at(-1) ?? "",
+      /^the shared process.*failed$/,
+      source,
+    );
 });

@@ -28,6 +28,10 @@ export interface FileOptions {
   readonly onFailure?: (name: string, error: string) => void;
 }
 
+export function emptyReport(): FileReport {
+  return { passed: 0, skipped: [], failures: [], failedCases: [], output: "", seconds: 0 };
+}
+
 /** What the test threw, without the runner's wrapping. */
 function errorText(error: unknown): string {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
@@ -38,14 +42,7 @@ const exactly = (name: string): RegExp => new RegExp(`^${name.replace(/[$()*+./?
 
 export async function runFile(path: string, options: FileOptions): Promise<FileReport> {
   const { cases, maySkip, limitMs, onPass, onFailure } = options;
-  const report: FileReport = {
-    passed: 0,
-    skipped: [],
-    failures: [],
-    failedCases: [],
-    output: "",
-    seconds: 0,
-  };
+  const report = emptyReport();
   const startedAt = performance.now();
   const keep = ({ message }: { readonly message: string }): void => {
     report.output = (report.output + message).slice(-OUTPUT_MAX);
@@ -97,7 +94,8 @@ export async function runFile(path: string, options: FileOptions): Promise<FileR
       report.failedCases?.push(name);
     }
     // A suite fails with its tests, which have already said why.
-    if (details.type !== "suite" || report.failures.length === 0) fail(name, errorText(details.error));
+    const isEcho = details.type === "suite" && Reflect.get(details.error, "failureType") === "subtestsFailed";
+    if (!isEcho || report.failures.length === 0) fail(name, errorText(details.error));
   });
   for await (const _event of stream);
   // Node.js says nothing of a process that dies after a failed case, or exits early with code 0.
