@@ -5,8 +5,10 @@ import { removeDirectory, temporaryDirectory } from "./directories.js";
 import { emptyReport, type FileReport, runFile } from "./run-file.js";
 import { TEST_SOURCES } from "./test-files.js";
 
-/** The tests in these folders leave nothing behind in their process. */
+/** The tests in these folders, and those of a simulated cluster, leave nothing behind in their process. */
 const SHARING_FOLDERS = /^(config|core|golden|sim|text)\//;
+/** Neither does a file that never waits, and does not touch or measure its process. */
+const WAITS_OR_TOUCHES = /\b(async|await|Promise|process|performance|mock|cpuMsOf)\b|fixture\.js"/;
 /** A file's hooks would also apply to the files after it. */
 const IMPORTS_HOOK = /^import .*\b(before|after)(Each)?\b.* from "node:test"/m;
 
@@ -14,7 +16,8 @@ const IMPORTS_HOOK = /^import .*\b(before|after)(Each)?\b.* from "node:test"/m;
 export function mayShare(file: string): boolean {
   const source = readFileSync(join(TEST_SOURCES, file), "utf8");
   const isSimulated = SHARING_FOLDERS.test(file) || source.includes('/simulated-cluster.js"');
-  return file.endsWith(".test.ts") && isSimulated && !IMPORTS_HOOK.test(source);
+  const isHarmless = isSimulated || !WAITS_OR_TOUCHES.test(source);
+  return file.endsWith(".test.ts") && isHarmless && !IMPORTS_HOOK.test(source);
 }
 
 /** A test named after each file marks the end of its cases, and fails if the file could not be loaded. */
