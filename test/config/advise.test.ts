@@ -345,7 +345,7 @@ describe("config check warns of", () => {
       // test/cli/check/many-groups.slow.ts
       "too_many_probes",
       "much_memory",
-      // test/kinds/notifiers/paging.test.ts
+      // test/kinds/notifiers/paging.system.ts
       "service_retired",
       // test/cli/setup.test.ts
       "tls_prefer",

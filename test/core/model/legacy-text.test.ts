@@ -102,8 +102,8 @@ test("a caller is recognised in the name that a witness has stored", () => {
 
 test("no pattern is left untested", () => {
   const elsewhere: Record<string, string> = {
-    isMisdirected: "cli/misdirected.test.js",
-    namesEpochRecord: "cli/misdirected.test.js",
+    isMisdirected: "cli/misdirected.system.js",
+    namesEpochRecord: "cli/misdirected.system.js",
     breakdownIn: "sim/data-breakdowns.system.js",
     // These writers need a real cluster, and a real nginx.
     asSeenByJoiner: "cli/join/witnesses.slow.js",

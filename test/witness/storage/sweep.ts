@@ -5,8 +5,8 @@
  * The directories are small on purpose, so that each bit and each length can be tried. They are made once and
  * held in memory; a case writes them anew, damages one file in one way and opens. Honest is what damage.ts
  * says, with one addition: what a base leaves out must be in a snapshot that is true. A full-scale run
- * (sweep.test.ts) takes one bit of every seventh byte, `npm run prove -- storage:exhaustive` (exhaustive.ts) all eight
- * of every byte.
+ * (sweep.system.ts) takes one bit of every seventh byte, `npm run prove -- storage:exhaustive` (exhaustive.ts) all
+ * eight of every byte.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
