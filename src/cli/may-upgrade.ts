@@ -44,7 +44,8 @@ interface Running {
 function findRunning(pid: string): Running[] {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
-    const verb = words[2];
+    // Options of Node.js may precede the script.
+    const verb = words.filter((word) => !word.startsWith("-"))[2];
     if (words[0] !== process.execPath || (verb !== "run" && verb !== "agent")) return [];
     // A process with several ids is in a container, which has its own package.
     if (/^NSpid:\t\d+\t/m.test(readFileSync(`/proc/${pid}/status`, "utf8"))) return [];

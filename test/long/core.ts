@@ -88,7 +88,11 @@ export const CORE: readonly Line[] = [
     "no change is lost or made twice, and none moves a group, while leaders die and a group fails over",
   ],
   ["the stored data of every release opens whole", "test/upgrade/stored.slow.ts"],
-  ["a process that is too old stops the upgrade, not the service", "test/upgrade/too-old.slow.ts"],
+  [
+    "a process that is too old stops the upgrade, not the service",
+    "test/upgrade/too-old.slow.ts",
+    "an agent that is too old stops the upgrade at the primary, and its clients notice nothing",
+  ],
   ["one entry gives the same state in both releases of an upgrade", "test/upgrade/from-0.5.0.slow.ts"],
   ["an upgrade of the package loses no write", "test/upgrade/live-database.slow.ts"],
 ];

@@ -53,7 +53,7 @@ async function expectFailover(lab: Lab): Promise<void> {
 }
 
 test(
-  `an agent of ${OLD.version} at the primary stops the upgrade, and its clients notice nothing`,
+  "an agent that is too old stops the upgrade at the primary, and its clients notice nothing",
   IN_LAB,
   (t) =>
     Lab.with({ service: NAME, machines: ["a"], deb: releasedDeb() }, async (lab) => {
@@ -78,6 +78,10 @@ test(
         await primary.run("systemctl reload pointsman-agent");
         for (const host of [a, standby, primary, a, primary]) await install(host, packagedDeb());
         await lab.undisturbed("a");
+      });
+      await act(t, "this build's own witness is asked too", async () => {
+        await a.run("rm /var/lib/pointsman/admin.sock");
+        await expectRefusal(a, /^the witness on this machine .* cannot be asked/);
       });
     }),
 );

@@ -362,9 +362,12 @@ export class AgentWatch {
     const heard = this.#heard.get(agent);
     const silentMs = monoMs - Math.max(heard?.atMonoMs ?? 0, this.#sinceMonoMs ?? monoMs, sinceMonoMs);
     if (silentMs > (isQuick && heard !== undefined ? quickSilenceLimitMs(heard, terms) : timeoutMs)) {
+      const cause = this.refusals.has(agent)
+        ? "it is refused"
+        : "does it run, and does its file list this witness?";
       const text =
         heard === undefined
-          ? `agent ${agent} has never reported here: does it run, and does its file list this witness?`
+          ? `agent ${agent} has never reported here: ${cause}`
           : `agent ${agent} has not reported for ${Math.round(monoMs - heard.atMonoMs)} ms`;
       return { opinion: "down", evidence: evidence("ambiguous", text) };
     }

@@ -4,6 +4,7 @@
  * A broken connection is not an error here: it is replaced and counted. Only problems that an operator must fix are
  * thrown as `TransportError`, when the transport is opened.
  */
+import { PREVIOUS_RELEASE } from "../../core/model/log/log-version.js";
 
 export type TransportErrorCode =
   /** A listen or peer address is not `host:port`. */
@@ -80,8 +81,7 @@ export const REFUSAL_REASONS = {
     "the configuration has no such agent at that site; add it to `agents` of the site, or correct the agent's own file",
   newer_protocol:
     "the other side runs a newer release that this witness does not understand; upgrade this witness",
-  older_protocol:
-    "a process is older than the previous release, so it cannot run beside this one; upgrade it",
+  older_protocol: `a release older than ${PREVIOUS_RELEASE.version} cannot run beside this one; upgrade it`,
   tls_required:
     "TLS is required here; copy the certificates to the side that lacks them, and add `tls` to a witness's configuration",
   wrong_certificate:
