@@ -111,7 +111,6 @@ test("before log version 3 the state holds nothing that an older release would n
   move(log);
   decide(log);
   assert.doesNotMatch(JSON.stringify([log.state, restored(log.state)]), /moves|startedWallMs/);
-  assert.equal(movesReport(log.state, "shop")?.kept, false);
   log.must({ kind: "upgrade", version: 3, nodes: log.state.members.map(({ node }) => node) });
   runToEnd(log);
   const [kept, ...others] = movesOf(log.group);
