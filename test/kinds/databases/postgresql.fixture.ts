@@ -161,8 +161,18 @@ export class Site {
     );
   }
 
-  pgCtl(...args: string[]): Promise<string> {
+  async pgCtl(...args: string[]): Promise<string> {
+    // PostgreSQL does not start beside a zombie of its last postmaster, and a container's init may be slow to reap it.
+    await until("the last postmaster is reaped", () => !this.#isZombie());
     return asPostgres(`${this.config.bin}/pg_ctl`, "-D", this.data, "-l", `${this.data}/server.log`, ...args);
+  }
+
+  #isZombie(): boolean {
+    try {
+      return /^State:\tZ/m.test(readFileSync(`/proc/${this.pid}/status`, "utf8"));
+    } catch {
+      return false;
+    }
   }
 
   get pid(): number {
