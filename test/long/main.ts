@@ -9,7 +9,7 @@
  *   --status        show the verdicts and times so far, and play nothing
  *   --repeat        play the names again; without names, what has failed. The result is marked as a repeat
  *   --after COMMIT  after a fix: continue that commit's run, with its order and verdicts, and play its failures again
- *   --minutes N     another budget than 120 minutes
+ *   --minutes N     another budget than 100 minutes
  *   --all           every distinct case once, at full size and without a budget. This is a run of its own
  *   --search        only what depends on a seed, with new seeds drawn from the commit. This is a run of its own
  *
@@ -31,7 +31,7 @@ import { allJobs, GROUPS, ROTATING_GROUPS, seedOf } from "./stages.js";
 import { byHand, elapsedMs, short, summary, times } from "./summary.js";
 
 /** Counted from the start of .ci/long. What still runs then is stopped, which takes under two minutes. */
-const BUDGET_MINUTES = 120;
+const BUDGET_MINUTES = 100;
 /** No rotating job starts after this share of the budget, so that few are cut short. */
 const LAST_START = 0.92;
 /** The seed of every verdict. Another one is a new search, so take only one with which `--search` has passed. */
