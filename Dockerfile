@@ -18,7 +18,6 @@ COPY examples/hooks ./examples/hooks
 # What runs, and the simulator that it rehearses with; not the tests. `files` of package.json says what the image gets.
 RUN ./node_modules/.bin/tsc -b $(find src sim -name tsconfig.json) \
  && node dist/src/bundle.js \
- && chmod 755 dist/src/cli/main.js \
  && npm pack --ignore-scripts \
  && tar -xzf pointsman-*.tgz \
  && npm prune --omit=dev --ignore-scripts

@@ -4,7 +4,7 @@
  * A bundle has all of our modules that it can reach, so no class or table exists twice in a process. Nothing is
  * minified or renamed without need, and each module is headed by its path, so that stack traces stay readable.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
@@ -97,3 +97,7 @@ const inputs = await Promise.all([
   bundle("config", "config/load-in-child.js"),
 ]);
 writeFileSync(join(folder, "LICENSES.txt"), licencesOf(inputs.flat()));
+
+// npm makes the commands executable only when it first links them, so `npx pointsman` would fail after a clean build.
+const { bin } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { bin: Record<string, string> };
+for (const script of Object.values(bin)) chmodSync(join(root, script), 0o755);

@@ -83,3 +83,8 @@ test("a bundle still recognises characters beyond ASCII", () => {
   writeFileSync(file, "cluster： shop\n");
   assert.match(runBare(["agent", "--config", file]).stdout, /the colon is a full-width character/);
 });
+
+test("a clean build leaves a command that `npx` can start", () => {
+  const { status, stderr } = spawnSync(join(ROOT, "dist/src/cli/main.js"), ["--version"], { encoding: "utf8" });
+  assert.equal(status, 0, stderr);
+});

@@ -1,6 +1,6 @@
 /** Follows docs/guides/kubernetes.md with real pods. It runs only inside `.ci/containers/with-kubernetes`. */
 import assert from "node:assert/strict";
-import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchDirectory } from "../../support/directories.js";
@@ -40,9 +40,7 @@ test("the example for Kubernetes", { skip: NODE === undefined && "run `.ci/long 
   const copy = join(folder, "example");
   cpSync(join(THIS, "examples/kubernetes"), copy, { recursive: true });
   mkdirSync(join(folder, "bin"));
-  // Only an installation makes main.js executable.
-  const launcher = `#!/bin/sh\nexec "${process.execPath}" "${join(THIS, "dist/src/cli/main.js")}" "$@"\n`;
-  writeFileSync(join(folder, "bin/pointsman"), launcher, { mode: 0o755 });
+  symlinkSync(join(THIS, "dist/src/cli/main.js"), join(folder, "bin/pointsman"));
   const sh = shellIn(copy, { ...process.env, PATH: `${folder}/bin:${process.env["PATH"]}` });
   const edit = (file: string, from: string, to: string): void => {
     const text = readFileSync(join(copy, file), "utf8");
