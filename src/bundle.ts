@@ -99,5 +99,7 @@ const inputs = await Promise.all([
 writeFileSync(join(folder, "LICENSES.txt"), licencesOf(inputs.flat()));
 
 // npm makes the commands executable only when it first links them, so `npx pointsman` would fail after a clean build.
-const { bin } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { bin: Record<string, string> };
+const { bin } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+  bin: Record<string, string>;
+};
 for (const script of Object.values(bin)) chmodSync(join(root, script), 0o755);

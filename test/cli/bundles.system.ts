@@ -85,6 +85,8 @@ test("a bundle still recognises characters beyond ASCII", () => {
 });
 
 test("a clean build leaves a command that `npx` can start", () => {
-  const { status, stderr } = spawnSync(join(ROOT, "dist/src/cli/main.js"), ["--version"], { encoding: "utf8" });
+  const { status, stderr } = spawnSync(join(ROOT, "dist/src/cli/main.js"), ["--version"], {
+    encoding: "utf8",
+  });
   assert.equal(status, 0, stderr);
 });

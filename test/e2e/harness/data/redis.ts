@@ -258,6 +258,7 @@ function kindOf(name: string, versions: Kind["versions"]): Kind {
       "async/standby-paused": noReplay,
       "async/standby-slow": noReplay,
       "async/rejoin-killed-in-rewind": "there is no rewind, only the full sync of rejoin-killed-in-copy",
+      "writes/inodes-run-out": "the server goes on appending to its open file, so nothing has to move",
     },
     cases: [
       ...on("async", ASYNC, {

@@ -1,6 +1,7 @@
 /** A deployment whose service is a database, with the files that the guide describes, and an operator's commands. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseDocument } from "yaml";
 import { siteId } from "../../../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, GroupReport } from "../../../../src/core/model/admin.js";
@@ -223,9 +224,15 @@ export class DataScene {
     });
   }
 
-  /** Resolves once the switchover is decided. */
+  /** Resolves once the switchover is decided. It is rightly refused while a busy agent's reading is overdue. */
   async beginMove(to: HostName): Promise<void> {
-    const answer = await this.requestMove(to);
+    const isUnread = (one: AdminResponse): boolean =>
+      one.kind === "refused" && one.message.includes("its agent could not read its position");
+    let answer = await this.requestMove(to);
+    for (const endMs = performance.now() + PATIENCE_MS; isUnread(answer) && performance.now() < endMs;) {
+      await sleep(SETTLED_EVERY_MS);
+      answer = await this.requestMove(to);
+    }
     assert.equal(answer.kind, "accepted", JSON.stringify(answer));
   }
 
