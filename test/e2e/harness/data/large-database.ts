@@ -34,7 +34,7 @@ export interface Workload {
   /** Starts a primary of at least that size, with the guide's settings. */
   create(server: Server, megabytes: number): Promise<void>;
   /** Loads the virtual address, through any outage, until the signal. Counts the acknowledged transactions. */
-  run(scene: DataScene, signal: AbortSignal, isSmall: boolean): Promise<number>;
+  run(scene: DataScene, signal: AbortSignal): Promise<number>;
   /** Reads all of the load's data, and throws if it is inconsistent. */
   audit(server: Server): Promise<{ readonly transactions: number; readonly checksum: string }>;
 }
@@ -138,7 +138,7 @@ async function underLoad(scene: DataScene, workload: Workload): Promise<void> {
   await writers.served("a");
   const [load, fromMs] = [new AbortController(), clockMs()];
   const [transactions, times] = await Promise.all([
-    workload.run(scene, load.signal, megabytesOf(workload) < SMALL_MEGABYTES),
+    workload.run(scene, load.signal),
     phases(scene, workload).finally(() => load.abort()),
   ]);
   const perSecond = Math.round((1000 * transactions) / (clockMs() - fromMs));

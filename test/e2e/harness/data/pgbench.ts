@@ -1,4 +1,4 @@
-/** PostgreSQL's workload for large-database.ts: pgbench's standard transaction. */
+/** PostgreSQL's workload for large-database.ts: pgbench's standard transaction, as fast as its clients can. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -10,8 +10,6 @@ import type { Postgresql } from "./postgresql.js";
 
 /** Each leaves a waiting commit at a primary that is cut off, as the writers do. */
 const CLIENTS = 16;
-/** At full speed, a small run would leave a slow machine no CPU time for the witnesses and agents of all sites. */
-const SMALL_RATE = ["--rate", "100"];
 const MEGABYTES_PER_SCALE = 14.9;
 /** The guide's sizes, and a cache for a quarter of the data. */
 const SETTINGS = `
@@ -41,13 +39,12 @@ export const PGBENCH: Workload = {
     assert.ok(Number(await server.sql("SELECT pg_database_size('postgres') >> 20")) >= megabytes);
   },
 
-  async run({ on, servers }, signal, isSmall) {
+  async run({ on, servers }, signal) {
     const program = join((servers.a as Postgresql).place.bin, "pgbench");
-    const options = ["-nT", "5", "-c", `${CLIENTS}`, ...(isSmall ? SMALL_RATE : [])];
     let transactions = 0;
     // pgbench never reconnects, and prints no count if it is killed.
     while (!signal.aborted) {
-      const { stdout } = on.network.spawnClient(program, [...options, CONNECTION], {
+      const { stdout } = on.network.spawnClient(program, ["-nT", "5", "-c", `${CLIENTS}`, CONNECTION], {
         stdio: ["ignore", "pipe", "ignore"],
       });
       const count = Number(/actually processed: (\d+)/.exec(await text(stdout ?? assert.fail()))?.[1] ?? 0);
