@@ -98,6 +98,7 @@ function groupOf(answers: Answers): object {
   return {
     sites,
     client,
+    fence: "none",
     route: [server === EMBEDDED ? { embedded: move } : { rfc2136: { zone, server, key } }],
   };
 }
