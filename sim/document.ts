@@ -74,7 +74,13 @@ export interface ClusterShape {
   readonly client?: boolean;
   /** The gates let the witnesses through, and with them the client check. */
   readonly allowsWitnesses?: boolean;
+  /** The configuration states no drift, and most machines' clocks run fast or slow by this fraction. */
+  readonly clockError?: number;
+  readonly leaseMs?: number;
 }
+
+/** How far a stock chrony changes a clock's rate. */
+export const CHRONY_SLEW = 1 / 12;
 
 /** The groups' `fence.agent.requests`. */
 const REQUESTS_MS = 600;
@@ -97,18 +103,20 @@ const TIMINGS = {
   electionMaxMs: 600,
   viewTimeoutMs: 1500,
   leaseMs: 1000,
-  maxClockDrift: 0.05,
 } as const;
+const STATED_DRIFT = 0.05;
 const TICKS = { heartbeatMs: 2, probe: 4, seldomProbe: 20, renewEveryMs: 6, viewIntervalMs: 8 } as const;
 const TICK_MS = 25;
 const BUDGET_MS = 20_000;
 /** Open for the first part of each period of virtual time. */
 export const WINDOW = { text: "02:00-05:00 UTC", periodMs: 12_000, openMs: 4000 } as const;
 
-function timingsOf(tickMs: number): Timings {
+function timingsOf({ tickMs = TICK_MS, clockError, leaseMs = TIMINGS.leaseMs }: ClusterShape): Timings {
   const { heartbeatMs, renewEveryMs, viewIntervalMs } = TICKS;
   return {
     ...TIMINGS,
+    leaseMs,
+    ...(clockError === undefined && { maxClockDrift: STATED_DRIFT }),
     tickMs,
     heartbeatMs: heartbeatMs * tickMs,
     renewEveryMs: renewEveryMs * tickMs,
@@ -156,7 +164,7 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
     })),
     sites: sites.map((id) => ({ id })),
     groups: Array.from({ length: shape.groups }, (_, at) => groupOf(at, sites, shape)),
-    timings: timingsOf(shape.tickMs ?? TICK_MS),
+    timings: timingsOf(shape),
     dns: null,
     ...(shape.notify === true ? { notify: RECEIVERS } : {}),
   };

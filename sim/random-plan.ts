@@ -6,7 +6,7 @@
 import { hasOnlyOutsiderFaults } from "./checks/hostile-outsiders.js";
 import { LOSSES, STOPS_MS } from "./config-edits.js";
 import { Dice } from "./dice.js";
-import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
+import { BEATING, CHRONY_SLEW, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
 import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
 import { DATA_KINDS, FAILSAFE_KINDS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import { drawFault, faultTargetsOf, LASTING_KINDS } from "./faults/draw.js";
@@ -15,7 +15,14 @@ import { type Ailment, CHORE_AILMENTS, WRITE_AILMENTS } from "./hosts/database.j
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
-  return withShutdowns(withRequests(withClients(drawAnyPlan(seed))));
+  return withDefaultDrift(withShutdowns(withRequests(withClients(drawAnyPlan(seed)))));
+}
+
+/** Some clusters with agents state no drift. Their clocks are as wrong as the default of their first release allows. */
+function withDefaultDrift(plan: Plan): Plan {
+  if (!plan.cluster.agents || !new Dice(plan.seed, "clocks").chance(0.25)) return plan;
+  const clockError = plan.faults.some(({ kind }) => kind === "release") ? 0.01 : CHRONY_SLEW;
+  return { ...plan, cluster: { ...plan.cluster, clockError } };
 }
 
 function drawAnyPlan(seed: number): Plan {

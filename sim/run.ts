@@ -68,6 +68,7 @@ import { documentOf } from "./document.js";
 import { beforeEnabling, playEnable } from "./enable-rounds.js";
 import type { Plan } from "./fault-plan.js";
 import { FaultPlayer } from "./fault-player.js";
+import { RELEASE_BEFORE } from "./faults/releases.js";
 import { Hosts } from "./hosts/hosts.js";
 import { keepOperatorsHonest } from "./hosts/power.js";
 import { checkLiveness } from "./liveness.js";
@@ -169,14 +170,27 @@ function run(plan: Plan, options: RunOptions): SimResult {
   };
 }
 
-function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, ending }: Plan): World {
+function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, ending, faults }: Plan): World {
   const limits = cluster.smallLogs ? { limits: { snapshotBytes: 6000, keepEntries: 3 } } : {};
   const parts = cluster.smallParts === true ? { smallView: 1 } : {};
   const whole = documentOf(cluster);
   const from =
     ending.kind === "enable" ? ending.from : ending.kind === "year" && ending.isObserved && "observe";
   const config = from ? beforeEnabling(whole, from) : whole;
-  return new World({ seed, config, loss, delayMs, diskMs, turnMs, ...limits, ...parts });
+  const release = faults.some(({ kind }) => kind === "release") ? { release: RELEASE_BEFORE } : {};
+  const { clockError } = cluster;
+  return new World({
+    seed,
+    config,
+    loss,
+    delayMs,
+    diskMs,
+    turnMs,
+    clockError,
+    ...limits,
+    ...parts,
+    ...release,
+  });
 }
 
 /** A takeover breaks the one log that most checkers follow, so it has only those that hold across generations. */

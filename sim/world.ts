@@ -116,6 +116,8 @@ export interface WorldOptions {
   readonly turnMs?: number;
   /** The release that all witnesses start with, including those that join later; absent: this one. */
   readonly release?: Release;
+  /** How wrong the rate of most clocks is; absent: up to 1 % at witnesses, and the configured drift at agents. */
+  readonly clockError?: number | undefined;
   /** When a witness compacts its log; absent: as in production. */
   readonly limits?: WitnessOptions["limits"];
   /** Maximum number of observations in a view that is sent whole; absent: as in production. */
@@ -183,11 +185,15 @@ export class World {
 
   #made(id: WitnessId, config: ClusterConfig): Process {
     const dice = new Dice(this.options.seed, `process ${id}`);
-    const rate = 1 + (dice.between(0, 200) - 100) / 10_000;
+    const { clockError } = this.options;
+    const error =
+      clockError === undefined
+        ? (dice.between(0, 200) - 100) / 10_000
+        : dice.pick([-1, 0, 1, 1]) * clockError;
     return {
       id,
       dice,
-      clock: new MachineClock(0, 0, rate),
+      clock: new MachineClock(0, 0, 1 + error),
       disk: new Disk(this.options.config.cluster, id, 0),
       isKeptOff: false,
       disksLost: 0,

@@ -44,7 +44,7 @@ export interface FaultParams {
 
   /** Each witness in turn is stopped, and starts again before the next one's turn. */
   readonly upgrade: { readonly everyMs: number };
-  /** The witnesses get the next release, by these moves in turn. */
+  /** The witnesses begin with the previous release, and get this one by these moves in turn. */
   readonly release: { readonly everyMs: number; readonly moves: readonly ReleaseMove[] };
   /**
    * Every witness gets a newer configuration, with a different lease and at most `agents` agents per site, and they are

@@ -1,6 +1,10 @@
 /** A rolling upgrade, one witness at a time, with some downgrades along the way. */
-import { logVersionOf, type Release, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { NEXT_RELEASE } from "../releases.js";
+import {
+  logVersionOf,
+  PREVIOUS_RELEASE,
+  type Release,
+  THIS_RELEASE,
+} from "../../src/core/model/log/log-version.js";
 import type { Process, World } from "../world.js";
 import type { Family, FaultContext, ReleaseMove } from "./faults.js";
 import { down } from "./machines.js";
@@ -10,6 +14,9 @@ import { down } from "./machines.js";
  * can go back after that. Longer than the slowest link, and than a missing witness counts as live. Unit: ms.
  */
 const LOOKS_MS = 10_000;
+
+/** What a cluster runs before this fault: this code, announcing the log version of the previous release. */
+export const RELEASE_BEFORE: Release = { ...THIS_RELEASE, logVersion: PREVIOUS_RELEASE.logVersion };
 
 const MOVES: readonly ReleaseMove[] = ["on", "on", "wait", "wait", "back"];
 
@@ -42,8 +49,8 @@ function canGoBack({ world: { processes } }: FaultContext): boolean {
   const states = processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
   const newest = states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
   const isMember = (id: string): boolean => newest?.members.some(({ witness }) => witness === id) === true;
-  const isOpen = processes.some(({ id, release }) => release !== NEXT_RELEASE && isMember(id));
-  return isOpen && states.every((state) => logVersionOf(state) < NEXT_RELEASE.logVersion);
+  const isOpen = processes.some(({ id, release }) => release !== THIS_RELEASE && isMember(id));
+  return isOpen && states.every((state) => logVersionOf(state) < THIS_RELEASE.logVersion);
 }
 
 function installInTurn(context: FaultContext, everyMs: number, moves: readonly ReleaseMove[]): () => void {
@@ -67,17 +74,17 @@ function installInTurn(context: FaultContext, everyMs: number, moves: readonly R
     finish = null;
     if (isOver) return;
     const { nowMs } = world.agenda;
-    const old = world.processes.filter(({ release }) => release !== NEXT_RELEASE);
-    const upgraded = world.processes.filter(({ release }) => release === NEXT_RELEASE);
+    const old = world.processes.filter(({ release }) => release !== THIS_RELEASE);
+    const upgraded = world.processes.filter(({ release }) => release === THIS_RELEASE);
     const [first] = old;
     const [latest] = upgraded;
     if (first === undefined) return;
     const move = moves[turn++ % moves.length];
     if (move === "back" && latest !== undefined && canGoBack(context)) {
       takenBackAtMs = nowMs;
-      install(latest, THIS_RELEASE);
+      install(latest, RELEASE_BEFORE);
     } else if (move !== "wait" && (old.length > 1 || nowMs - takenBackAtMs > LOOKS_MS))
-      install(first, NEXT_RELEASE);
+      install(first, THIS_RELEASE);
     world.agenda.in(everyMs, next);
   };
   next();

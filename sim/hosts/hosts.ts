@@ -44,7 +44,7 @@ export class Hosts {
   /** `config` lists the agents and their groups; the witnesses may know only some of them. */
   constructor(world: World, config = world.options.config) {
     const { seed } = world.options;
-    const { maxClockDrift } = leaseTerms(config.timings);
+    const maxClockDrift = world.options.clockError ?? leaseTerms(config.timings).maxClockDrift;
     const homes = new Map<string, { readonly site: SiteId; readonly groups: string[] }>();
     for (const group of config.groups)
       for (const { site } of group.sites)

@@ -4,7 +4,6 @@
  * Only LevelDB's guarantee (batches are atomic) and the ways in which it can break are simulated.
  */
 import { type LogIndex, logIndex, NO_NODE, term, type WitnessId } from "../../src/core/base/ids.js";
-import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
 import { decodeState, encodeState } from "../../src/core/model/log/snapshot.js";
 import type { Entry, HardState } from "../../src/core/raft/types.js";
 import type { Adopted, StateSnapshot } from "../../src/core/witness/contract.js";
@@ -265,19 +264,14 @@ export class Disk {
     const { index, term: inTerm, confState, data } = snapshot;
     const header = { cluster: this.#owner.cluster, diskId: this.id, index, term: inTerm, confState, origin };
     const chunks = [encoder.header(header)];
-    // The codec refuses the simulator's next release, whose state differs only in this number.
-    const { logVersion = 0 } = data;
-    const isNext = logVersion > LOG_VERSION;
-    for (const part of encodeState(isNext ? { ...data, logVersion: LOG_VERSION } : data))
-      chunks.push(encoder.part(part));
+    for (const part of encodeState(data)) chunks.push(encoder.part(part));
     const file = Buffer.concat([...chunks, encoder.trailer()]);
     if (isRotten) file[file.length >> 1] = (file[file.length >> 1] ?? 0) ^ 1;
     const read = readSnapshotBytes(file);
     if (read.kind !== "whole") return null;
     const state = decodeState(read.parts);
     if ("error" in state) return null;
-    const stored = isNext ? { ...state, logVersion } : state;
-    return { index, term: inTerm, confState: read.header.confState, data: stored };
+    return { index, term: inTerm, confState: read.header.confState, data: state };
   }
 }
 

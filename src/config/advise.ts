@@ -6,7 +6,7 @@
  */
 
 import type { SiteId, WitnessId } from "../core/base/ids.js";
-import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/agents/lease.js";
+import { holderTimerMs, KERNEL_SLACK_MS, LEASE_DEFAULTS, leaseTerms } from "../core/model/agents/lease.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -198,12 +198,20 @@ function adviseTimings(config: ClusterConfig, measured: readonly MeasuredRtt[], 
   }
 }
 
+/** The default of `maxslewrate` in chrony.conf(5), as a fraction. */
+const CHRONY_SLEW = 1 / 12;
+
 /** A primary whose leader is lost has to live on its last lease until the next leader answers. */
 function adviseLease({ timings, groups }: ClusterConfig, warn: Warn): void {
+  if (!groups.some(({ fence }) => fence.kind === "agent")) return;
   const terms = leaseTerms(timings);
+  if (terms.maxClockDrift < CHRONY_SLEW) {
+    const message = `${Math.round(terms.maxClockDrift * 1e4) / 100}% is less than the 8.3% by which a stock chrony changes a clock's rate, so two sites may serve at once`;
+    warn("drift_below_chrony", ["timings", "maxClockDrift"], message, "Remove the key.");
+  }
   const neededMs = timings.electionMaxMs + terms.renewEveryMs;
-  if (holderTimerMs(terms) >= neededMs || !groups.some(({ fence }) => fence.kind === "agent")) return;
-  const message = `${formatDuration(terms.leaseMs)} may run out while a new leader is elected (electionMax ${formatDuration(timings.electionMaxMs)})`;
+  if (holderTimerMs(terms) >= neededMs) return;
+  const message = `${formatDuration(timings.leaseMs ?? LEASE_DEFAULTS[timings.profile].leaseMs)} may run out while a new leader is elected (electionMax ${formatDuration(timings.electionMaxMs)})`;
   const least = Math.ceil((neededMs + KERNEL_SLACK_MS) / (1 - terms.maxClockDrift) / 100) * 100;
   warn("lease_below_election", ["timings", "lease"], message, `Write at least ${formatDuration(least)}.`);
 }

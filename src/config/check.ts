@@ -6,7 +6,13 @@
  */
 
 import type { SiteId } from "../core/base/ids.js";
-import { agentHookMs, agentsAt, holderTimerMs, leaseTerms } from "../core/model/agents/lease.js";
+import {
+  agentHookMs,
+  agentsAt,
+  holderTimerMs,
+  LEASE_DEFAULTS,
+  leaseTerms,
+} from "../core/model/agents/lease.js";
 import {
   type ClusterConfig,
   type DnsRecordSet,
@@ -198,7 +204,7 @@ function checkTimings(timings: Timings, find: Find): void {
   }
   const terms = leaseTerms(timings);
   if (2 * terms.renewEveryMs > holderTimerMs(terms)) {
-    const message = `leaves no room for a lost renewal (lease ${at(terms.leaseMs)})`;
+    const message = `leaves no room for a lost renewal (lease ${at(timings.leaseMs ?? LEASE_DEFAULTS[timings.profile].leaseMs)})`;
     const most = Math.floor(holderTimerMs(terms) / 2);
     const remedy = most < 20 ? "Write a longer lease." : `Write at most ${at(most)}, or a longer lease.`;
     contradict("renewEvery", terms.renewEveryMs, message, remedy);

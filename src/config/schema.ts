@@ -175,7 +175,7 @@ export const timingsSchema = z.strictObject({
   ),
   maxClockDrift: optional(
     clockDrift,
-    "The maximum error in any [clock's rate](start/install.md#clocks): 0.1% to 10%.",
+    "The maximum error in any [clock's rate](start/install.md#clocks): 0.1% to 10%. If the default would leave a site too little of `lease` for an election, the lease is up to a tenth longer.",
     profileDefault(
       ({ timings }) => LEASE_DEFAULTS[timings.profile].maxClockDrift,
       (share) => `${share * 100}%`,

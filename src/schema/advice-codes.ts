@@ -21,6 +21,7 @@ export const ADVICE_CODES = {
   service_retired:
     "a receiver uses a service that its vendor is shutting down: [use its successor](guides/notifications.md#channels)",
   election_below_rtt: "the election timeout is short for the measured round trip",
+  drift_below_chrony: "a time service may change a clock's rate by more than leases allow",
   view_timeout_tight: "a few lost messages are enough to discard a healthy witness's observations",
   lease_below_election: "a site may stop serving for a moment when the leader is lost",
   too_many_probes: "probing takes so much of a core that a witness may fall behind when a site is lost",

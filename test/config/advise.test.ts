@@ -245,6 +245,13 @@ const cases: { name: string; code: AdviceCode; path: string; line: number; text:
     text: changed(["profile: wan", "profile: wan, lease: 2s"], [route, `    fence: agent\n${route}`]),
   },
   {
+    name: "a stated drift that stock chrony exceeds",
+    code: "drift_below_chrony",
+    path: "timings.maxClockDrift",
+    line: 8,
+    text: changed(["profile: wan", "profile: wan, maxClockDrift: 5%"], [route, `    fence: agent\n${route}`]),
+  },
+  {
     name: "four witnesses",
     code: "even_witnesses",
     path: "witnesses",
@@ -413,8 +420,8 @@ describe("the published bound", () => {
   test("counts the lease by the slowest clock, the agents' own hooks, and the opening", () => {
     const fence = `    fence: { agent: { promote: 30s } }\n    promote: { exec: [/bin/p], timeout: 3s }\n${route}`;
     const { bound } = group(changed([route, fence]));
-    assert.deepEqual([bound.fenceMs, bound.promoteMs, bound.openMs], [3030, 33_000, 1400]);
-    const parts = bound.detectMs + bound.agreeMs + 3030 + 33_000 + 1400 + bound.routeMs;
+    assert.deepEqual([bound.fenceMs, bound.promoteMs, bound.openMs], [3301, 33_000, 1400]);
+    const parts = bound.detectMs + bound.agreeMs + 3301 + 33_000 + 1400 + bound.routeMs;
     assert.equal(bound.totalMs, parts);
   });
 });

@@ -40,7 +40,7 @@ test("the bound allows one more lease for a primary that still reaches its stand
   };
   assert.deepEqual(
     ["standbys", "always", "off"].map((mode) => extra(`failsafe: ${mode}`)),
-    [3030, true, undefined],
+    [3301, true, undefined],
   );
 });
 

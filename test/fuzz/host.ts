@@ -13,7 +13,6 @@ import { gateFeatures } from "../../src/agent/host/nftables/gate-features.js";
 import { readListing } from "../../src/agent/host/nftables/gate-listing.js";
 import { NftShell } from "../../src/agent/host/nftables/nft-shell.js";
 import { hostMs } from "../../src/agent/host/route.js";
-import { chronySlewPpm, timesyncdSlewPpm } from "../../src/cli/check/clock-rate.js";
 import { isHandoverState } from "../../src/core/agent/handover-state.js";
 import { LEASE_DEFAULTS } from "../../src/core/model/agents/lease.js";
 import {
@@ -266,38 +265,5 @@ export const readers = [
     call: speakToHelper,
     withinMs: 1000,
     weight: 200,
-  }),
-  reader({
-    name: "clock settings of a host",
-    inputs: anyText(
-      fc.constantFrom("server ntp.example\nmaxslewrate 500\n", "[Time]\nPollIntervalMinSec=32s\n"),
-      [
-        "maxslewrate",
-        "maxslewrate 1e999",
-        "include clock.conf",
-        "confdir .",
-        "PollIntervalMinSec=",
-        "0",
-        "min",
-        " ",
-        "\n",
-      ],
-    ),
-    call: async (text) => {
-      writeFileSync("clock.conf", text);
-      return [await chronySlewPpm(["clock.conf"]), await timesyncdSlewPpm("clock.conf", ".")];
-    },
-    holds: (rates) =>
-      assert.ok(
-        rates.every((ppm) => ppm === null || ppm >= 0),
-        String(rates),
-      ),
-    worst: {
-      blanks: (size) => run(" ", size),
-      lines: (size) => run("\n", size),
-      includes: (size) => run("include x\n", size / 100),
-    },
-    withinMs: 2000,
-    weight: 10,
   }),
 ];

@@ -27,6 +27,7 @@ export interface Mutant {
   /** It can show only in simulated runs that have this key or fault, so other seeds are skipped. */
   readonly needs?:
     | "client"
+    | "clockError"
     | "cold"
     | "requests"
     | "shutdown"

@@ -13,9 +13,9 @@ import { twoSites } from "./two-sites.js";
 
 /** A release before the previous one. It refuses nobody. */
 export const TOO_OLD: Release = { ...THIS_RELEASE, logVersion: 11, oldestLogVersion: 0 };
-/** A future release that introduces holds, preferred leaders and one refusal code. */
-export const COMING = releaseWith([
-  ...LOG_ADDITIONS,
+/** This release, as if its log version had introduced holds, preferred leaders and one refusal code. */
+export const WITH_HOLDS = releaseWith([
+  ...LOG_ADDITIONS.slice(0, -1),
   ["hold", "configure.config.leaders", "refuse.code=not_held"],
 ]);
 /** A cluster that begins with these releases. */

@@ -1,10 +1,11 @@
 /** Log versions in long simulated runs: configurations and empty disks that wait for an upgrade. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RELEASE_BEFORE } from "../../sim/faults/releases.js";
 import type { Process } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { ask, begun, COMING, install, TOO_OLD } from "./log-version-fixture.js";
+import { ask, begun, install, TOO_OLD, WITH_HOLDS } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 
 test("an empty disk with a release that is too old is told what to do, takes nothing, and joins with the newer one", () => {
@@ -40,7 +41,7 @@ test("an empty disk with a release that is too old is told what to do, takes not
 
 test("a configuration waits for the witnesses that could not read it, and a warning names them", () => {
   const document = { ...twoSites(), leaders: [witnessId("w-a")], version: 2 };
-  const w = begun(6, [COMING, COMING, THIS_RELEASE]);
+  const w = begun(6, [WITH_HOLDS, WITH_HOLDS, RELEASE_BEFORE]);
   const told: string[] = [];
   w.watch({
     onEffect: (_, effect) => {
@@ -62,6 +63,6 @@ test("a configuration waits for the witnesses that could not read it, and a warn
   );
   assert.equal(inForce(), false);
   c.config = document;
-  install(w, c, COMING);
+  install(w, c, WITH_HOLDS);
   assert.ok(w.runUntil(inForce, 20_000));
 });

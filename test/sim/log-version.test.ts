@@ -5,14 +5,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchReleases } from "../../sim/checks/releases.js";
+import { RELEASE_BEFORE } from "../../sim/faults/releases.js";
 import { type Process, World } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import { LOG_VERSION, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
-import { ask, begun, COMING, install, TOO_OLD } from "./log-version-fixture.js";
+import { ask, begun, install, TOO_OLD, WITH_HOLDS } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 
-/** The log versions of three witnesses that are all on this release, and all on the next one. */
-const [NEWEST, NEXT] = [LOG_VERSION, LOG_VERSION + 1].map((version) => [version, version, version].join());
+const BEFORE = RELEASE_BEFORE.logVersion;
+/** The log versions of three witnesses that are all on the previous release, and all on this one. */
+const [FORMER, NEWEST] = [BEFORE, LOG_VERSION].map((version) => [version, version, version].join());
 const HOLD = { kind: "hold", group: "shop", by: "ann", reason: "" } as const;
 
 function versions(w: World): string {
@@ -34,51 +36,51 @@ test("a new cluster has the newest log version with its first configuration", ()
 });
 
 test("a rolling upgrade can be reverted until the last member has it, also by one that is down", () => {
-  const w = begun(2, []);
+  const w = begun(2, [RELEASE_BEFORE, RELEASE_BEFORE, RELEASE_BEFORE]);
   const [a, b, c] = w.processes as [Process, Process, Process];
-  install(w, a, COMING);
-  install(w, b, COMING);
-  w.run(20_000);
-  assert.equal(versions(w), NEWEST);
   install(w, a, THIS_RELEASE);
+  install(w, b, THIS_RELEASE);
   w.run(20_000);
-  install(w, a, COMING);
+  assert.equal(versions(w), FORMER);
+  install(w, a, RELEASE_BEFORE);
+  w.run(20_000);
+  install(w, a, THIS_RELEASE);
   w.run(1000);
   // Nobody knows with which release the last one will come back.
   w.crash(c);
   w.run(20_000);
-  assert.equal(versions(w), `${LOG_VERSION},${LOG_VERSION},0`);
+  assert.equal(versions(w), `${BEFORE},${BEFORE},0`);
   assert.deepEqual(holdsUp(w), ["w-c not_heard"]);
   w.start(c);
   w.run(20_000);
-  assert.equal(versions(w), NEWEST);
+  assert.equal(versions(w), FORMER);
   if (c.witness?.leaderContactAgeMs(1e15) !== 0) assert.deepEqual(holdsUp(w), ["w-c older_release"]);
-  install(w, c, COMING);
-  assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
+  install(w, c, THIS_RELEASE);
+  assert.ok(w.runUntil(() => versions(w) === NEWEST, 20_000));
   assert.deepEqual(holdsUp(w), []);
 });
 
 test("a witness that goes back after the upgrade stops at the entry that it cannot read, and goes on with the newer release", () => {
-  const w = begun(3, [COMING, COMING, COMING]);
-  assert.ok(w.runUntil(() => versions(w) === NEXT, 5000));
+  const w = begun(3, [THIS_RELEASE, THIS_RELEASE, THIS_RELEASE]);
+  assert.ok(w.runUntil(() => versions(w) === NEWEST, 5000));
   const c = w.processes.find(({ witness }) => witness?.leaderContactAgeMs(1e15) !== 0);
   assert.ok(c !== undefined);
   const goBack = (): void => {
-    install(w, c, THIS_RELEASE);
+    install(w, c, RELEASE_BEFORE);
     w.run(5000);
   };
   assert.throws(goBack, /command upgrade is of a newer release: install that one here too/);
   w.crash(c);
-  c.release = COMING;
+  c.release = THIS_RELEASE;
   w.start(c);
-  assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
+  assert.ok(w.runUntil(() => versions(w) === NEWEST, 20_000));
 });
 
 test("what not every member can read is refused with the names of those that cannot, and taken once all can", () => {
-  const w = begun(5, [COMING, COMING, THIS_RELEASE]);
+  const w = begun(5, [WITH_HOLDS, WITH_HOLDS, RELEASE_BEFORE]);
   const c = w.process("w-c");
   w.run(5000);
-  assert.equal(versions(w), NEWEST);
+  assert.equal(versions(w), FORMER);
   if (c.witness?.leaderContactAgeMs(1e15) === 0) ask(w, { kind: "transfer", to: witnessId("w-a") });
   w.run(2000);
   const early = ask(w, HOLD);
@@ -92,18 +94,18 @@ test("what not every member can read is refused with the names of those that can
   const silent = ask(w, HOLD);
   assert.ok(silent.kind === "refused" && silent.code === "older_release", JSON.stringify(silent));
   assert.match(silent.message, /nothing heard from w-c/);
-  c.release = COMING;
+  c.release = WITH_HOLDS;
   w.start(c);
-  assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
+  assert.ok(w.runUntil(() => versions(w) === NEWEST, 20_000));
   assert.equal(ask(w, HOLD).kind, "accepted");
 });
 
 test("a new cluster may begin with a configuration that needs the newest log version", () => {
   const document = { ...twoSites(), leaders: [witnessId("w-a")] };
   const w = new World({ seed: 7, config: document, loss: 0.02, delayMs: [5, 15] });
-  for (const process of w.processes) install(w, process, COMING);
+  for (const process of w.processes) install(w, process, WITH_HOLDS);
   assert.ok(w.runUntil(() => w.processes.every(({ witness }) => witness?.state.config != null), 20_000));
-  assert.equal(versions(w), NEXT);
+  assert.equal(versions(w), NEWEST);
 });
 
 /** Collects the witnesses' warnings. */
@@ -130,7 +132,7 @@ test("an older log is raised before anything else is written, without waiting fo
   for (const process of w.processes) w.crash(process);
   watchReleases(w);
   for (const process of [a, b]) install(w, process, THIS_RELEASE);
-  assert.ok(w.runUntil(() => versions(w) === `${LOG_VERSION},${LOG_VERSION},0`, 20_000));
+  assert.ok(w.runUntil(() => versions(w) === `${BEFORE},${BEFORE},0`, 20_000));
   assert.equal(ask(w, HOLD).kind, "accepted");
 });
 

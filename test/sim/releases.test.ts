@@ -5,13 +5,14 @@ import { SMALL_CLUSTER } from "../../sim/document.js";
 import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault, ReleaseMove } from "../../sim/faults/faults.js";
 import { drawPlan } from "../../sim/random-plan.js";
-import { NEXT_RELEASE } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";
-import { LOG_VERSION } from "../../src/core/model/log/log-version.js";
+import { LOG_VERSION, PREVIOUS_RELEASE, THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { TEST_SEED } from "../support/rotation.js";
 import { scaled } from "../support/scale.js";
 
-const [OLD, NEW] = [LOG_VERSION, LOG_VERSION + 1].map((version) => [version, version, version].join());
+const [OLD, NEW] = [PREVIOUS_RELEASE.logVersion, LOG_VERSION].map((version) =>
+  [version, version, version].join(),
+);
 
 /** How many witnesses are not upgraded at the end, and which version each log has. */
 function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): readonly [number, string] {
@@ -32,7 +33,7 @@ function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): reado
     {
       attach: ({ processes }) => {
         seen = () => [
-          processes.filter(({ release }) => release !== NEXT_RELEASE).length,
+          processes.filter(({ release }) => release !== THIS_RELEASE).length,
           processes.map(({ witness }) => witness?.state.logVersion ?? 0).join(),
         ];
       },

@@ -35,10 +35,8 @@ import { shutPortFaults } from "../../agent/leave/shut-faults.js";
 import { loadedShutPorts } from "../../agent/leave/shut-ports.js";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { type GroupResources, ownAddresses, type VirtualAddress } from "../../config/host-config.js";
-import { LEASE_DEFAULTS } from "../../core/model/agents/lease.js";
 import { messageOf } from "../../runtime/failure.js";
 import { pathExists } from "../path-exists.js";
-import { chronySlewPpm, timesyncdSlewPpm } from "./clock-rate.js";
 import { finding, findingOf, type HostFinding, warning } from "./finding.js";
 
 const UNIT = "/sys/fs/cgroup/system.slice/pointsman-agent.service/cgroup.procs";
@@ -54,7 +52,7 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     Object.values(group.hooks).flatMap((hook) => hook?.command[0] ?? []),
   );
   const findings = await Promise.all([
-    ...(groups.length === 0 ? [] : [checkGate(groups), checkClock(), checkShutPorts(config)]),
+    ...(groups.length === 0 ? [] : [checkGate(groups), checkShutPorts(config)]),
     checkAddresses(groups.flatMap(ownAddresses)),
     checkDirectory(dataDir),
     checkLeftovers(),
@@ -72,24 +70,6 @@ async function checkShutPorts(config: AgentConfig): Promise<HostFinding[]> {
   // `checkGate` reports an `nft` that cannot be used.
   const loaded = await loadedShutPorts(config).catch(() => []);
   return shutPortFaults(config, loaded, config.groups).map((fault) => findingOf("shut ports", fault));
-}
-
-async function checkClock(): Promise<HostFinding> {
-  const allowedPpm = LEASE_DEFAULTS.wan.maxClockDrift * 1e6;
-  const keepers = [
-    { name: "chrony", ppm: await chronySlewPpm(), remedy: `Put "maxslewrate 1000" into its configuration` },
-    {
-      name: "systemd-timesyncd",
-      ppm: await timesyncdSlewPpm(),
-      remedy: `Put "PollIntervalMinSec=256" under [Time] in /etc/systemd/timesyncd.conf, or use chrony with "maxslewrate 1000"`,
-    },
-  ];
-  const fast = keepers.find(({ ppm }) => ppm !== null && ppm >= allowedPpm);
-  const problem =
-    fast === undefined
-      ? null
-      : `while ${fast.name} corrects the time, it may make the clock run ${Math.round((fast.ppm ?? 0) / 1e3) / 10} % fast or slow; leases allow ${allowedPpm / 1e4} %. ${fast.remedy}`;
-  return warning("clock rate", problem);
 }
 
 async function checkWatchdog(device: string): Promise<HostFinding> {

@@ -3,7 +3,7 @@
  * says what it would do if that site held the ticket.
  */
 import type { SiteId } from "../base/ids.js";
-import { leaseAt } from "../model/agents/lease.js";
+import { leaseAt, leaseTerms } from "../model/agents/lease.js";
 import { DATA_TARGET } from "../model/database/data.js";
 import { asObserved } from "../model/status/legacy-text.js";
 import type { Decision, Wanted } from "./approval.js";
@@ -24,7 +24,7 @@ export function newServingSite(input: PolicyInput): ServingSite | null {
 export function asIfEnabled(input: PolicyInput, site = presumedSite(input)): PolicyInput {
   const { config, group, partners } = input;
   const { failsafe: _, ...state } = input.state;
-  const lease = leaseAt(config, group, site);
+  const lease = leaseAt(leaseTerms(config.timings), group, site);
   return {
     ...input,
     group: { ...group, mode: "automatic" },

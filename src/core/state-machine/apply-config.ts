@@ -134,7 +134,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
             ...withDataOf(group, old),
             ...working(group, old),
             ...observedUnder(group, old.observed),
-            ticket: ticketUnderConfig(config, group, old.ticket, state.config),
+            ticket: ticketUnderConfig(state, config, group, old.ticket),
             routed: routedUnder(group, old, state.config),
             failedSites: sitesIn(group, old.failedSites),
           };
@@ -156,7 +156,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
   for (const [id, old] of Object.entries(retired))
     retired[id] = {
       ...(keepsSource ? withUnwatchedSource(old) : withDataOf(undefined, old)),
-      ticket: ticketOfRetiredGroup(config, old.ticket, state.config),
+      ticket: ticketOfRetiredGroup(state, config, old.ticket),
     };
   const membership =
     state.config === null

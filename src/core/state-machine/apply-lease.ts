@@ -11,17 +11,18 @@
 import {
   agentsAt,
   configuredLease,
+  type LeaseTerms,
   leaseAt,
-  leaseTerms,
   leaseUnderDrift,
   newAgentsAt,
+  termsInForce,
   widerLease,
 } from "../model/agents/lease.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import type { CommandOf } from "../model/log/command.js";
 import { BYPASS_VERSION, logVersionOf } from "../model/log/log-version.js";
-import type { State, Ticket, TicketLease } from "../model/state.js";
+import type { GroupState, State, Ticket } from "../model/state.js";
 import { type Change, refused, withGroup } from "./change.js";
 
 /** The agents of the site that holds the ticket hold it as a lease from now on. */
@@ -34,7 +35,7 @@ export function lease(state: State, command: CommandOf<"lease">): Change {
   const { ticket } = group;
   if (ticket.status !== "held" || ticket.site === null || ticket.epoch !== command.epoch)
     return refused(`epoch ${command.epoch} of ${group.id} is not held`);
-  const first = leaseAt(config, configured, ticket.site);
+  const first = leaseAt(termsInForce(state, config), configured, ticket.site);
   if (first === undefined) return refused(`${group.id} has no agents`);
   const { ungated, ...gated } = ticket;
   if (ungated === undefined) return refused(`agents hold the ticket of ${group.id} already`);
@@ -53,15 +54,16 @@ export function lease(state: State, command: CommandOf<"lease">): Change {
 
 /**
  * The ticket under a new configuration. The agents that it lists may request a lease from now on, and leases granted
- * under the old one keep running. If it lists none, the agents continue with its timings. `old`: the previous
+ * under the old one keep running. If it lists none, the agents continue with its timings. `state` has the previous
  * configuration.
  */
 export function ticketUnderConfig(
+  state: State,
   config: ClusterConfig,
   group: GroupConfig,
   ticket: Ticket,
-  old: ClusterConfig | null,
 ): Ticket {
+  const old = state.config;
   const { ungated, ...rest } = ticket;
   const before = old === null ? undefined : findGroup(old, group.id);
   const { site } = ticket;
@@ -69,36 +71,45 @@ export function ticketUnderConfig(
   const added = site === null || ticket.status !== "held" ? [] : newAgentsAt(group, before, site);
   const waiting = new Set([...(ungated?.agents ?? []), ...added]);
   const agents = listed.filter((agent) => waiting.has(agent));
-  return leaseUnder(config, group, agents.length === 0 ? rest : { ...rest, ungated: { agents } }, old);
-}
-
-function leaseUnder(
-  config: ClusterConfig,
-  group: GroupConfig,
-  ticket: Ticket,
-  old: ClusterConfig | null,
-): Ticket {
-  const { site, lease: given } = ticket;
-  if (given === undefined || site === null) return ticket;
-  const running = runningUnder(config, given, old);
-  if (ticket.status !== "held") return { ...ticket, lease: running };
-  const next = configuredLease(config, group, site);
-  return { ...ticket, lease: widerLease(running, next) };
-}
-
-/** A running lease under a new configuration, which may assume less accurate clocks than the previous one. */
-function runningUnder(config: ClusterConfig, given: TicketLease, old: ClusterConfig | null): TicketLease {
-  const { maxClockDrift } = leaseTerms(config.timings);
-  const isWorse = old !== null && leaseTerms(old.timings).maxClockDrift < maxClockDrift;
-  return isWorse ? leaseUnderDrift(given, maxClockDrift) : given;
+  const gated = agents.length === 0 ? rest : { ...rest, ungated: { agents } };
+  return leaseUnder(termsInForce(state, config), group, gated, state);
 }
 
 /** The ticket of a group that this configuration removes: leases already granted keep running. */
-export function ticketOfRetiredGroup(
-  config: ClusterConfig,
+export function ticketOfRetiredGroup(state: State, config: ClusterConfig, ticket: Ticket): Ticket {
+  return leaseUnder(termsInForce(state, config), undefined, ticket, state);
+}
+
+/** The state under a higher log version, whose default drift may be higher too: holders learn of that only later. */
+export function withLeasesUnder(before: State, logVersion: number): State {
+  const state = { ...before, logVersion };
+  const { config, groups, retired } = state;
+  if (config === null) return state;
+  const terms = termsInForce(state, config);
+  if (terms.maxClockDrift === termsInForce(before, config).maxClockDrift) return state;
+  const widened = (all: State["groups"]): State["groups"] =>
+    Object.fromEntries(
+      Object.entries(all).map(([id, group]): [string, GroupState] => [
+        id,
+        { ...group, ticket: leaseUnder(terms, findGroup(config, id), group.ticket, before) },
+      ]),
+    );
+  return { ...state, groups: widened(groups), ...(retired && { retired: widened(retired) }) };
+}
+
+/** The ticket under terms that may assume less accurate clocks than those of `before`. No `group`: it was removed. */
+function leaseUnder(
+  terms: LeaseTerms,
+  group: GroupConfig | undefined,
   ticket: Ticket,
-  old: ClusterConfig | null,
+  before: State,
 ): Ticket {
-  const { lease: given } = ticket;
-  return given === undefined ? ticket : { ...ticket, lease: runningUnder(config, given, old) };
+  const { site, lease: given } = ticket;
+  if (given === undefined || (site === null && group !== undefined)) return ticket;
+  const { maxClockDrift } = terms;
+  const isWorse = before.config !== null && termsInForce(before, before.config).maxClockDrift < maxClockDrift;
+  const running = isWorse ? leaseUnderDrift(given, maxClockDrift) : given;
+  if (ticket.status !== "held" || group === undefined || site === null) return { ...ticket, lease: running };
+  const next = configuredLease(terms, group, site);
+  return { ...ticket, lease: widerLease(running, next) };
 }

@@ -13,7 +13,7 @@
  */
 
 import type { SiteId } from "../base/ids.js";
-import { leaseAt, widerLease } from "../model/agents/lease.js";
+import { leaseAt, termsInForce, widerLease } from "../model/agents/lease.js";
 import { findGroup } from "../model/config.js";
 import { isUnsynced } from "../model/database/data.js";
 import { describeLoss } from "../model/database/text.js";
@@ -325,7 +325,9 @@ export function grant(state: State, stamp: Stamp, command: CommandOf<"grant">): 
     return refused(`agents of ${ticket.site ?? "?"} may still hold the ticket of ${group.id}`);
   const config = state.config === null ? undefined : findGroup(state.config, group.id);
   const lease =
-    state.config === null || config === undefined ? undefined : leaseAt(state.config, config, plan.to);
+    state.config === null || config === undefined
+      ? undefined
+      : leaseAt(termsInForce(state, state.config), config, plan.to);
   const kept = stays ? ticket.lease : undefined;
   const wider = kept === undefined || lease === undefined ? (kept ?? lease) : widerLease(kept, lease);
   const { observed, ...managed } = group;

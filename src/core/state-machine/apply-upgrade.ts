@@ -8,6 +8,7 @@ import type { CommandOf } from "../model/log/command.js";
 import { logVersionOf } from "../model/log/log-version.js";
 import type { State } from "../model/state.js";
 import { withFirstFailsafe } from "./apply-failsafe.js";
+import { withLeasesUnder } from "./apply-lease.js";
 import { memberLabel } from "./apply-members.js";
 import { auditEvent, type Change, refused } from "./change.js";
 
@@ -27,7 +28,7 @@ export function upgrade(state: State, command: CommandOf<"upgrade">): Change {
   const isNew = state.history.length <= 1;
   return {
     kind: "changed",
-    state: withFirstFailsafe({ ...state, logVersion: version }),
+    state: withFirstFailsafe(withLeasesUnder(state, version)),
     events: isNew ? [] : [note],
   };
 }

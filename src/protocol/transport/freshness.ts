@@ -11,8 +11,8 @@
  */
 
 const WINDOW = 4096;
-/** A generous bound on how much faster one clock may run than the other. */
-const DRIFT = 0.02;
+/** How much faster one clock may run than the other: stock chrony corrects a clock by running it 8.3 % off. */
+const DRIFT = 0.1;
 
 /** Remembers the last `WINDOW` sequence numbers of one sender incarnation. */
 export class SeenWindow {

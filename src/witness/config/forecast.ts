@@ -6,7 +6,7 @@
 
 import type { SiteId } from "../../core/base/ids.js";
 import type { PolicyStatus } from "../../core/model/admin.js";
-import { leaseAt, watchedOf } from "../../core/model/agents/lease.js";
+import { leaseAt, leaseTerms, watchedOf } from "../../core/model/agents/lease.js";
 import { type ClusterConfig, findGroup, type GroupConfig, type TargetKey } from "../../core/model/config.js";
 import { DATA_TARGET } from "../../core/model/database/data.js";
 import {
@@ -85,7 +85,7 @@ export function settled(config: ClusterConfig, group: GroupConfig, state: GroupS
 }
 
 function arrived(config: ClusterConfig, group: GroupConfig, state: GroupState, site: SiteId): GroupState {
-  const lease = leaseAt(config, group, site);
+  const lease = leaseAt(leaseTerms(config.timings), group, site);
   const { lastEpoch: epoch } = state;
   const ticket = { status: "held", site, epoch, grantedAtMs: 0, ...(lease && { lease }) } as const;
   // The service is assumed to start, so what its checks show now does not count.

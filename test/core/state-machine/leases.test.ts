@@ -4,10 +4,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import { grantorWaitMs, holderTimerMs } from "../../../src/core/model/agents/lease.js";
+import { grantorWaitMs, holderTimerMs, termsInForce } from "../../../src/core/model/agents/lease.js";
 import type { ClusterConfig, GroupConfig } from "../../../src/core/model/config.js";
 import type { Command } from "../../../src/core/model/log/command.js";
 import type { StepKey } from "../../../src/core/model/state.js";
+import { PROFILES } from "../../../src/schema/defaults.js";
 import { A, B, config, DONE, decideCommand, group, LEADER, type Log, started } from "../model/fixture.js";
 
 const FENCED: Partial<GroupConfig> = { fence: { kind: "agent", drainMs: null, promoteMs: null } };
@@ -131,6 +132,56 @@ test("a document that takes clocks for worse than before counts the leases that 
   const before = { leaseMs: 3000, maxClockDrift: 0.01 };
   const longestMs = (holderTimerMs(before) / 0.9) * 1.1;
   assert.ok((log.group.ticket.lease?.waitMs ?? 0) >= longestMs, JSON.stringify(log.group.ticket.lease));
+});
+
+function upgradeTo(log: Log, version: number): void {
+  log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
+}
+
+test("the default drift rises with log version 16, also for the leases that are running, and a stated one stays", () => {
+  const document = config([group(FENCED)]);
+  const log = leased(document);
+  const before = termsInForce(log.state, document);
+  upgradeTo(log, 15);
+  assert.deepEqual(
+    [termsInForce(log.state, document).maxClockDrift, log.group.ticket.lease?.waitMs],
+    [0.01, 3030],
+  );
+  upgradeTo(log, 16);
+  assert.equal(termsInForce(log.state, document).maxClockDrift, 0.1);
+  assert.ok((log.group.ticket.lease?.waitMs ?? 0) >= (holderTimerMs(before) / 0.9) * 1.1);
+
+  const stated = { ...document, timings: { ...document.timings, maxClockDrift: 0.01 } };
+  const other = leased(stated);
+  upgradeTo(other, 16);
+  assert.deepEqual([termsInForce(other.state, stated), other.group.ticket.lease?.waitMs], [before, 3030]);
+});
+
+test("a removed group's lease is waited for under the new default drift", () => {
+  const document = config([group(FENCED)]);
+  const log = leased(document);
+  log.must({ kind: "configure", config: { ...document, version: 2, groups: [] }, hash: "2" });
+  upgradeTo(log, 16);
+  assert.ok((log.state.retired?.["shop"]?.ticket.lease?.waitMs ?? 0) > 3600);
+});
+
+test("the new default drift leaves every holder the time for an election that it had", () => {
+  const document = config([group(FENCED)]);
+  for (const profile of ["wan", "fast"] as const)
+    for (const leaseMs of [undefined, 700, 830, 1200, 2600, 2800, 10_000]) {
+      const timings = { ...PROFILES[profile].timings, ...(leaseMs && { leaseMs }) };
+      const log = leased({ ...document, timings });
+      const before = termsInForce(log.state, { ...document, timings });
+      upgradeTo(log, 16);
+      const after = termsInForce(log.state, { ...document, timings });
+      const neededMs = timings.electionMaxMs + before.renewEveryMs;
+      const what = `${profile} ${leaseMs}: ${JSON.stringify(after)}`;
+      assert.equal(after.maxClockDrift, 0.1, what);
+      assert.ok(holderTimerMs(after) >= Math.min(neededMs, holderTimerMs(before)), what);
+      assert.ok(after.leaseMs === before.leaseMs || holderTimerMs(after) <= neededMs, what);
+      // The leader refuses a request for more than the ticket records.
+      assert.equal(log.group.ticket.lease?.leaseMs, after.leaseMs, what);
+    }
 });
 
 test("what a site served before its group had agents becomes a lease only when it is said that its gates stand", () => {

@@ -168,4 +168,24 @@ export const TICKETS: readonly Mutant[] = [
     breaks: "S1 FencedIsShut",
     edits: [witness("leases/lease-grantor", "renew.ask < (record.granted.get(group) ?? 0)", "false")],
   },
+  {
+    id: "T23",
+    what: "the default drift stays at 1 %, which a stock chrony exceeds",
+    from: "release 0.5.0",
+    breaks: "S1 FencedIsShut",
+    needs: "clockError",
+    scenario: { file: "sim/stock-clocks", name: "as wrong as stock chrony" },
+    edits: [model("agents/lease", "const STOCK_CLOCKS_VERSION = 16;", "const STOCK_CLOCKS_VERSION = 1000;")],
+  },
+  {
+    id: "T24",
+    what: "the log version raises the drift, but the wait for the leases that are running stays",
+    from: "own",
+    breaks: "S1 FencedIsShut",
+    needs: "clockError",
+    scenario: { file: "sim/stock-clocks", name: "misses the upgrade" },
+    edits: [
+      stateMachine("apply-upgrade", "withLeasesUnder(state, version)", "{ ...state, logVersion: version }"),
+    ],
+  },
 ];

@@ -44,7 +44,7 @@ test("a backlog is late by as long as it waited, whatever the offset of the cloc
         for (let at = 5000; at < 5000 + cut; at += 500) {
           const waited = 5000 + cut - at;
           const lateness = late(at, 5000 + cut + 20);
-          assert.ok(lateness <= waited && lateness >= waited - 100 - 0.02 * cut, `${lateness} of ${waited}`);
+          assert.ok(lateness <= waited && lateness >= waited - 100 - 0.1 * cut, `${lateness} of ${waited}`);
         }
       },
     ),
@@ -53,7 +53,7 @@ test("a backlog is late by as long as it waited, whatever the offset of the cloc
 });
 
 test("clocks that drift apart within bounds never make a fresh message late", () => {
-  for (const rate of [0.99, 1.01]) {
+  for (const rate of [0.99, 1.01, 11 / 12, 13 / 12]) {
     const gauge = new LatenessGauge();
     for (let at = 0; at < 3_600_000; at += 1000) assert.ok(gauge.latenessMs(at * rate, at + 20) < 100);
   }

@@ -10,7 +10,7 @@ import { memoize } from "../../base/memoize.js";
 import { type ClusterConfig, type GroupConfig, type TargetKey, type Timings, targetKey } from "../config.js";
 import { DATA_STOP_MS, DATA_TARGET } from "../database/data.js";
 import { balancerAgentsOf } from "../route.js";
-import type { StepName, Ticket, TicketLease } from "../state.js";
+import type { State, StepName, Ticket, TicketLease } from "../state.js";
 import type { HostFault } from "../status/readiness.js";
 
 /** The numbers of a lease, as a configuration gives them. */
@@ -23,20 +23,37 @@ export interface LeaseTerms {
   readonly maxClockDrift: number;
 }
 
-/** Default lease terms, by profile. */
+/** Default lease terms, by profile. The drift covers stock chrony, which corrects a clock by running it 8.3 % off. */
 export const LEASE_DEFAULTS: { readonly [Name in Timings["profile"]]: LeaseTerms } = {
-  wan: { leaseMs: 3000, renewEveryMs: 500, maxClockDrift: 0.01 },
-  fast: { leaseMs: 1000, renewEveryMs: 150, maxClockDrift: 0.01 },
+  wan: { leaseMs: 3000, renewEveryMs: 500, maxClockDrift: 0.1 },
+  fast: { leaseMs: 1000, renewEveryMs: 150, maxClockDrift: 0.1 },
 };
 
-/** The lease of a configuration; configurations that predate leases get the defaults. */
+/** Before this log version, a configuration without a drift meant `FORMER_DRIFT`. */
+const STOCK_CLOCKS_VERSION = 16;
+const FORMER_DRIFT = 0.01;
+
+/**
+ * The lease of a configuration, with the defaults of the newest log version. Whatever grants or records a lease takes
+ * `termsInForce` instead.
+ *
+ * The default drift must not cause gaps. If it would cut the holder's timer below what renewals need, the lease grows
+ * instead, though never so far that the timer exceeds that of `FORMER_DRIFT`.
+ */
 export function leaseTerms(timings: Timings): LeaseTerms {
   const base = LEASE_DEFAULTS[timings.profile];
-  return {
-    leaseMs: timings.leaseMs ?? base.leaseMs,
-    renewEveryMs: timings.renewEveryMs ?? base.renewEveryMs,
-    maxClockDrift: timings.maxClockDrift ?? base.maxClockDrift,
-  };
+  const { leaseMs = base.leaseMs, renewEveryMs = base.renewEveryMs, maxClockDrift } = timings;
+  if (maxClockDrift !== undefined) return { leaseMs, renewEveryMs, maxClockDrift };
+  const neededMs = Math.max(timings.electionMaxMs, renewEveryMs) + renewEveryMs;
+  const keptMs = Math.min(neededMs, holderTimerMs({ leaseMs, maxClockDrift: FORMER_DRIFT }));
+  const leastMs = Math.ceil((keptMs + KERNEL_SLACK_MS) / (1 - base.maxClockDrift));
+  return { leaseMs: Math.max(leaseMs, leastMs), renewEveryMs, maxClockDrift: base.maxClockDrift };
+}
+
+/** The lease of a configuration under the log version of `state`, on which every release agrees. */
+export function termsInForce(state: Pick<State, "logVersion">, { timings }: ClusterConfig): LeaseTerms {
+  const isFormer = (state.logVersion ?? 0) < STOCK_CLOCKS_VERSION && timings.maxClockDrift === undefined;
+  return leaseTerms(isFormer ? { ...timings, maxClockDrift: FORMER_DRIFT } : timings);
 }
 
 /**
@@ -116,14 +133,13 @@ export function newAgentsAt(
   return agentsAt(group, site).filter((agent) => !known.includes(agent));
 }
 
-/** What a ticket that `site` holds under this configuration remembers of its lease; undefined: no agent holds it. */
-export function leaseAt(config: ClusterConfig, group: GroupConfig, site: SiteId): TicketLease | undefined {
-  return group.fence.kind === "agent" ? configuredLease(config, group, site) : undefined;
+/** What a ticket that `site` holds under these terms remembers of its lease; undefined: no agent holds it. */
+export function leaseAt(terms: LeaseTerms, group: GroupConfig, site: SiteId): TicketLease | undefined {
+  return group.fence.kind === "agent" ? configuredLease(terms, group, site) : undefined;
 }
 
 /** The same whatever the fence is, for a ticket that agents hold already. */
-export function configuredLease(config: ClusterConfig, group: GroupConfig, site: SiteId): TicketLease {
-  const terms = leaseTerms(config.timings);
+export function configuredLease(terms: LeaseTerms, group: GroupConfig, site: SiteId): TicketLease {
   return {
     agents: agentsAt(group, site),
     leaseMs: terms.leaseMs,

@@ -30,8 +30,9 @@ import { entryPaths } from "./command-shape.js";
  *  12  hosts that are declared off leave the tickets that no longer list them (state-machine/apply-agents.ts)
  *  13  former sources are remembered (state-machine/database/loss-claims.ts), and a resume that skips epochs no longer
  *      vouches for the synced sites (state-machine/apply-group.ts)
+ *  16  leases allow for stock time services (model/agents/lease.ts)
  */
-const BEHAVIOUR_VERSION = 15;
+const BEHAVIOUR_VERSION = 16;
 
 const ADDED = entryPaths().filter(({ since }) => since > 0);
 

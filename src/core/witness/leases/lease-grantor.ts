@@ -29,9 +29,9 @@ import {
   agentsAt,
   LEASE_DEFAULTS,
   type LeaseTerms,
-  leaseTerms,
   SERVICES_RETRY_MS,
   stopWaitMs,
+  termsInForce,
 } from "../../model/agents/lease.js";
 import { anyGroup, leaveOrderTo } from "../../model/agents/leave.js";
 import { type ShutdownOf, shutdownAt } from "../../model/agents/shutdown.js";
@@ -161,8 +161,8 @@ export class LeaseGrantor {
   }
 
   get terms(): LeaseTerms {
-    const { config } = this.#context.state;
-    return config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
+    const { state } = this.#context;
+    return state.config === null ? LEASE_DEFAULTS.wan : termsInForce(state, state.config);
   }
 
   contactOf(agent: string): AgentContact | undefined {
