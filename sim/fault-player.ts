@@ -16,6 +16,7 @@ const STATIC_KINDS: ReadonlySet<FaultKind> = new Set([
   "route_misread",
   "host_unable",
   "host_refuses",
+  "host_unfenced",
 ]);
 /** Routine events. */
 const ROUTINE_KINDS: ReadonlySet<FaultKind> = new Set(["service", "ask"]);

@@ -73,8 +73,9 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
   const isSteady = said !== null && groupOf(world)?.lastEpoch === lastEpoch && world.processes.some(leads);
   if (isSteady && repairs.length > 0 && state?.config != null && group !== undefined)
     checkSaid({ world, hosts, state, config: state.config, group }, said);
-  // Neither a route that points elsewhere nor a site that would refuse clients may stop the failover.
-  if (isSteady && said.obstacles.every(({ code }) => code === "route_mismatch" || code === "not_listening")) {
+  // A route that points elsewhere, a site that would refuse clients and an open port must not stop the failover.
+  const harmless = ["route_mismatch", "not_listening", "port_unfenced"];
+  if (isSteady && said.obstacles.every(({ code }) => harmless.includes(code))) {
     const isDark = fails === "site";
     repairs.push(...failPrimary(scene, primary, isDark));
     expectMove(scene, said, lastEpoch ?? 0, isDark ? MOVED_WITHIN_MS : DECIDED_WITHIN_MS);

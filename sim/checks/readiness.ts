@@ -39,6 +39,7 @@ const KNOWN = [
   "standby_unseen",
   "no_interface",
   "not_listening",
+  "port_unfenced",
   "foreign_change",
   "route_mismatch",
   "dns_badsig",
@@ -124,6 +125,7 @@ export function checkSaid(steady: Steady, readiness: Readiness): void {
       ...faultsAt(steady, id).map(({ code }) => code),
       ...(hosts.all.some(({ isUnable }) => isUnable) ? ["no_interface"] : []),
       ...(hosts.all.some(({ isRefusing }) => isRefusing) ? ["not_listening"] : []),
+      ...(hosts.all.some(({ isUnfenced }) => isUnfenced) ? ["port_unfenced"] : []),
       ...(group.sites.some((at) =>
         at.targets.some((one) => isProbed(at, one) && !givesVerdict(steady, at, one, id)),
       )
@@ -226,6 +228,8 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
     }
     case "not_listening":
       return hosts.all.some(({ site, isRefusing }) => isRefusing && (site === to || site === primary));
+    case "port_unfenced":
+      return hosts.all.some(({ isUnfenced }) => isUnfenced);
     case "route_mismatch":
       return world.outside.misread.has(group.id);
     case "foreign_change":

@@ -58,6 +58,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "route_misread",
       "host_unable",
       "host_refuses",
+      "host_unfenced",
       "process_ends",
       "bursts",
       "group_hook",

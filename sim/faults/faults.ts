@@ -131,6 +131,8 @@ export interface FaultParams {
   readonly host_unable: { readonly agent: string };
   /** A server would not listen at the moving address. The agent reports that, and can still open its gate. */
   readonly host_refuses: { readonly agent: string };
+  /** A fenced service listens on a further port. The agent reports that, and can still open its gate. */
+  readonly host_unfenced: { readonly agent: string };
   /** A process that the agent watches has ended. */
   readonly process_ends: { readonly agent: string };
 

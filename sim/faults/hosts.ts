@@ -18,6 +18,7 @@ export const HOSTS: Family<
   | "host_tools"
   | "host_unable"
   | "host_refuses"
+  | "host_unfenced"
   | "process_ends"
 > = {
   agent_crash: {
@@ -132,6 +133,21 @@ export const HOSTS: Family<
         host,
         () => host.setRefusing(true),
         () => host.setRefusing(false),
+      );
+    },
+  },
+  host_unfenced: {
+    weight: 1,
+    lastsMs: LASTS,
+    draw: (dice, { agents }) => ({ agent: dice.pick(agents) }),
+    begin: (context, { agent }) => {
+      const host = context.hosts.host(agent);
+      return once(
+        context,
+        "unfenced",
+        host,
+        () => host.setUnfenced(true),
+        () => host.setUnfenced(false),
       );
     },
   },

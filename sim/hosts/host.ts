@@ -116,6 +116,7 @@ export class Host {
   #boots = 0;
   #isUnable = false;
   #isRefusing = false;
+  #isUnfenced = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
   #holder: Agent | null = null;
@@ -266,10 +267,21 @@ export class Host {
     this.#check(this.#incarnation);
   }
 
+  /** Its service listens on a port that the gate does not cover, which its agent's preflight check detects. */
+  get isUnfenced(): boolean {
+    return this.#isUnfenced;
+  }
+
+  setUnfenced(isUnfenced: boolean): void {
+    this.#isUnfenced = isUnfenced;
+    this.#check(this.#incarnation);
+  }
+
   #check(incarnation: number): void {
     const faults = [
       ...(this.#isUnable ? [{ code: "no_interface", message: "there is no eth1", blocks: true }] : []),
       ...(this.#isRefusing ? [{ code: "not_listening", message: "port 80 is local", blocks: false }] : []),
+      ...(this.#isUnfenced ? [{ code: "port_unfenced", message: "port 443 is open", blocks: false }] : []),
     ];
     for (const group of this.gates.keys())
       this.#when(() => this.#input(incarnation, { kind: "checked", group, faults }));
@@ -375,7 +387,7 @@ export class Host {
       ...note,
     });
     for (const [group, jobs] of this.databases) this.#readDatabase(incarnation, group, jobs);
-    if (this.#isUnable || this.#isRefusing) this.#check(incarnation);
+    if (this.#isUnable || this.#isRefusing || this.#isUnfenced) this.#check(incarnation);
     if (this.processEndedAtMs !== null) this.#watch(incarnation);
     this.#tick(incarnation);
   }

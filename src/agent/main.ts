@@ -11,6 +11,7 @@ import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
 import { withWitnesses, witnessHosts } from "../config/agent-witnesses.js";
 import { commandsOfAgent } from "../config/commands.js";
+import { reportedPorts } from "../config/ports.js";
 import { Agent } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
 import type { HandoverState } from "../core/agent/handover-state.js";
@@ -46,6 +47,7 @@ import { Departures } from "./leave/departures.js";
 import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
 import { ListeningCheck } from "./listening/check.js";
+import { UnfencedCheck } from "./listening/unfenced.js";
 import { watchMachineIds } from "./machine-ids.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { AgentRuntime } from "./runtime.js";
@@ -261,6 +263,8 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     end = resolve;
   });
   const listening = new ListeningCheck(config);
+  const unfenced = new UnfencedCheck(config);
+  const fences = new Map(groups.map(({ group, ports }) => [group, ports && reportedPorts(ports)]));
   const shutdown = new ShutdownDelay(config, host.services, {
     onBegun: () => {
       log.info({ event: "shutdown" }, "this host is shutting down, and waits until its groups have moved");
@@ -278,6 +282,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     hostFaults: () => host.faults(),
     shutPorts: () => departures.checkPorts(),
     listening: () => listening.faults(),
+    unfenced: () => unfenced.faults(),
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
   });
@@ -356,10 +361,14 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     report: (report) => {
       lastReport = report;
       const troubles = host.troubles();
-      const withHost = report.groups.map((claim) => ({
-        ...claim,
-        trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
-      }));
+      const withHost = report.groups.map((claim) => {
+        const ports = fences.get(claim.group);
+        return {
+          ...claim,
+          trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
+          ...(ports && { ports }),
+        };
+      });
       departures.reclaimPorts(report, durable);
       transport.send({
         ...departures.withRemarks(report),

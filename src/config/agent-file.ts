@@ -51,6 +51,7 @@ import {
   type RouteAnnouncement,
   WATCH_KINDS,
 } from "./host-config.js";
+import { overlaps, readRange } from "./ports.js";
 import { readConfigText } from "./read-file.js";
 import { machineTlsSchema } from "./schema.js";
 import { buildHook } from "./step-schema.js";
@@ -121,6 +122,20 @@ const portRange = leaf("a port such as 443 or 8000-8099", (value) => {
   return match !== null && from >= 1 && to <= 65_535 && from <= to
     ? { from, to }
     : new Malformed("is not a port", "Write 443, or a range such as 8000-8099, within 1 to 65535.");
+});
+
+const anyPorts = leaf(
+  "a port such as 9100, 161/udp or 8000-8099",
+  (value) =>
+    readRange(scalarText(value)) ??
+    new Malformed("is not a port", "Write 9100, 161/udp, or a range such as 8000-8099, within 1 to 65535."),
+);
+
+const onePort = leaf("a port such as 443 or 443/udp", (value) => {
+  const range = readRange(scalarText(value));
+  return range !== null && range.from === range.to
+    ? range
+    : new Malformed("is not a port", "Write 443 or 443/udp. A range belongs under `tcp` or `udp`.");
 });
 
 const source = leaf("an address, a network such as 10.0.0.0/8, or `witnesses`", (value) => {
@@ -241,6 +256,14 @@ const groupSchema = z.strictObject({
     z.strictObject({
       tcp: optional(oneOrMore(portRange), "The TCP ports."),
       udp: optional(oneOrMore(portRange), "The UDP ports."),
+      assumed: optional(
+        oneOrMore(onePort),
+        "Further ports, which `join` has fenced [by default](reference/agent.md#which-ports-are-fenced). A group that is added later can take them over.",
+      ),
+      open: optional(
+        oneOrMore(anyPorts),
+        "Ports that this group leaves open at a standby, on purpose. Any other port of a fenced unit makes the group not ready.",
+      ),
       allow: optional(
         oneOrMore(source),
         "Sources that may always connect, such as the other site's replication. `witnesses` stands for the IP addresses in the witnesses' `peer`.",
@@ -416,12 +439,18 @@ function buildWatch(section: z.output<typeof watchSchema>): ProcessWatch[] {
 }
 
 function buildPorts(section: NonNullable<GroupSection["ports"]>): PortFence {
-  const { tcp, udp, allow = [], refuse } = section;
+  const { tcp, udp, open, allow = [], refuse } = section;
+  const named = [
+    ...mergeRanges(tcp ?? []).map((range) => ({ protocol: "tcp" as const, ...range })),
+    ...mergeRanges(udp ?? []).map((range) => ({ protocol: "udp" as const, ...range })),
+  ];
+  const assumed = (section.assumed ?? []).filter(
+    (one, at, all) => !overlaps([...named, ...all.slice(0, at)], one),
+  );
   return {
-    ports: [
-      ...mergeRanges(tcp ?? []).map((range) => ({ protocol: "tcp" as const, ...range })),
-      ...mergeRanges(udp ?? []).map((range) => ({ protocol: "udp" as const, ...range })),
-    ],
+    ports: [...named, ...assumed],
+    ...(assumed.length > 0 && { assumed }),
+    ...(open && { open }),
     allow: allow.filter((one) => one !== WITNESSES),
     ...(allow.includes(WITNESSES) && { witnesses: [] }),
     refuse: refuse ?? DEFAULTS.agent.refuse,

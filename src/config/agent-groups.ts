@@ -21,6 +21,7 @@ import { plainHost } from "../schema/values.js";
 import { checkServices } from "./agent-services.js";
 import { checkCommand, commandsOfAgent } from "./commands.js";
 import type { GroupResources, PortFence, VirtualAddress } from "./host-config.js";
+import { formatRange, overlaps } from "./ports.js";
 
 interface Range {
   readonly from: number;
@@ -90,6 +91,12 @@ function checkResources(resources: GroupResources): Finding[] {
     const remedy = "Write `tcp` or `udp` with the ports that answer only while the site is primary.";
     findings.push(findingAt("missing", place, "names no port", remedy));
   }
+  ports?.open?.forEach((range, at) => {
+    if (!overlaps(ports.ports, range)) return;
+    const remedy = "Take it out of `open`, or out of `tcp`, `udp` and `assumed`.";
+    const place = [...path, "ports", "open", at];
+    findings.push(findingAt("duplicate", place, "is also fenced", remedy, formatRange(range)));
+  });
   ports?.allow.forEach((network, at) => {
     const place = [...path, "ports", "allow", at];
     const remedy = "Leave out the interface: the address is allowed on every interface.";

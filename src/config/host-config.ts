@@ -15,14 +15,20 @@ export interface VirtualAddress {
   readonly interface: string;
 }
 
+export interface PortRange {
+  readonly protocol: "tcp" | "udp";
+  readonly from: number;
+  /** Last port of the range; equal to `from` for one port. */
+  readonly to: number;
+}
+
 /** Ports of the host's own addresses that answer only while the site is primary. */
 export interface PortFence {
-  readonly ports: readonly {
-    readonly protocol: "tcp" | "udp";
-    readonly from: number;
-    /** Last port of the range; equal to `from` for one port. */
-    readonly to: number;
-  }[];
+  readonly ports: readonly PortRange[];
+  /** The single ports among them that `join` has fenced by default. Absent: none. */
+  readonly assumed?: readonly PortRange[];
+  /** Ports that answer at a standby too, on purpose. Absent: none. */
+  readonly open?: readonly PortRange[];
   /** Addresses or networks (CIDR) that always come through: witnesses that probe, the other site's replication. */
   readonly allow: readonly string[];
   /** The witnesses' addresses, which come through too; absent: `allow` lacks the word `witnesses`. */

@@ -21,3 +21,11 @@ test("a site that would refuse clients is an obstacle if it is next or primary, 
     ["not_listening", "to b", "to a", "not_listening", "to b"],
   );
 });
+
+test("a port outside the fence is an obstacle at any site, and the group fails over all the same", () => {
+  // The primary, and a standby that is not next.
+  for (const agent of ["a-1", "c-1"]) {
+    const told = played({ sites: 3, agents: 1 }, [[{ atMs: 0, kind: "host_unfenced", agent }]], "service");
+    assert.deepEqual(told.slice(0, 2), ["port_unfenced", "to b"]);
+  }
+});

@@ -56,6 +56,8 @@ export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly shutPorts?: Check["run"];
   /** Checks that running servers would listen at the addresses that move. */
   readonly listening?: Check["run"];
+  /** Checks that the fenced units listen on no further port. */
+  readonly unfenced?: Check["run"];
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
   readonly onChecked: (group: string, faults: readonly HostFault[]) => void;
   readonly log: Readonly<Record<"warn" | "info", (fields: Record<string, unknown>, message: string) => void>>;
@@ -99,7 +101,7 @@ export class HostPreflight {
 
   constructor(options: PreflightOptions) {
     this.#options = options;
-    const { groups, dataDir, shutPorts, listening } = options;
+    const { groups, dataDir, shutPorts, listening, unfenced } = options;
     const queue = (checks: readonly Check[], perRound: number, everyMs: number): Queue => {
       return { checks, perRound, everyMs, next: 0, dueAt: 0, running: null };
     };
@@ -119,6 +121,9 @@ export class HostPreflight {
         ? [{ what: "the listening servers", groups: moving, run: listening }]
         : [];
     this.#listening = queue(listeningChecks, 1, SLOW_MS);
+    const fenced = groups.filter(({ ports }) => ports !== null);
+    const portChecks =
+      unfenced && fenced.length > 0 ? [{ what: "the open ports", groups: fenced, run: unfenced }] : [];
     this.#queues = [
       queue(hostChecks(groups, dataDir), QUICK_CHECKS, 0),
       queue(hookChecks(groups), QUICK_CHECKS, 0),
@@ -130,6 +135,7 @@ export class HostPreflight {
       this.#rehearsals,
       this.#shutPorts,
       this.#listening,
+      queue(portChecks, 1, SLOW_MS),
       this.#addresses,
     ];
   }

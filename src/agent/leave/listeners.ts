@@ -1,6 +1,8 @@
 /** Which programs listen on which ports, for other hosts. It takes root to see every process. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { hasSystemd, mustSucceed } from "../host/systemd/systemctl.js";
+import { SHARED_UNIT } from "../listening/owners.js";
+import { socketIn } from "../listening/public-sockets.js";
 
 export interface Listener {
   readonly protocol: "tcp" | "udp";
@@ -10,13 +12,6 @@ export interface Listener {
   /** Null: no service or socket of systemd stands for the program alone. */
   readonly unit: string | null;
 }
-
-/** The state of a listening socket in /proc/net. */
-const LISTENING = { tcp: "0A", udp: "07" } as const;
-/** 127.0.0.0/8, ::1 and ::ffff:127.0.0.0/104, as a little-endian kernel prints them. */
-const LOOPBACK = /^(?:(?:0{16}FFFF0000)?\w{6}7F|0{24}01000000)$/;
-/** Their units also run other programs. */
-const SHARED_UNIT = /^(docker|containerd|podman|supervisor|cron|user@\d+)d?\.service$/;
 
 export async function findListeners(): Promise<Listener[]> {
   const sockets = listeningSockets();
@@ -43,10 +38,8 @@ export function listeningSockets(): Map<string, Pick<Listener, "protocol" | "por
   for (const protocol of ["tcp", "udp"] as const) {
     const ipv6 = attempt(() => readFileSync(`/proc/net/${protocol}6`, "utf8"), "");
     for (const line of (readFileSync(`/proc/net/${protocol}`, "utf8") + ipv6).split("\n")) {
-      const [, local = "", , state, , , , , , inode] = line.trim().split(/\s+/);
-      const [address = "", port = ""] = local.split(":");
-      if (state === LISTENING[protocol] && !LOOPBACK.test(address))
-        sockets.set(`socket:[${inode}]`, { protocol, port: Number.parseInt(port, 16) });
+      const socket = socketIn(line, protocol);
+      if (socket !== null) sockets.set(`socket:[${socket.inode}]`, { protocol, port: socket.port });
     }
   }
   return sockets;

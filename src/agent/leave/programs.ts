@@ -128,7 +128,10 @@ function unexplained(
   const shut = shutPortsOf(config, group, allowing);
   // The group may have left before, with ports that it no longer has.
   const earlier = findShutPorts(config).find(({ file }) => file === shut.file)?.fence.ports ?? [];
-  const ports = [...withoutPorts(earlier, fence.ports), ...withoutPorts(fence.ports, known)];
+  const silent = withoutPorts(fence.ports, known);
+  // A port that was fenced only by default may never have had a program. It is in doubt only if the service is down.
+  const isDown = withoutPorts(silent, fence.assumed ?? []).length > 0;
+  const ports = [...withoutPorts(earlier, fence.ports), ...(isDown ? silent : [])];
   return { ...shut, fence: { ...allowing, ports } };
 }
 

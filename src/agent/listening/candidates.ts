@@ -3,9 +3,8 @@ import type { GroupPorts } from "../../config/endpoints.js";
 import type { GroupResources } from "../../config/host-config.js";
 import { splitHostPort } from "../../io/net/host-port.js";
 import { plain } from "../host/addresses/neighbours.js";
+import { SSH_PORT } from "./service-ports.js";
 import { type Destination, keyOf, type Port } from "./sockets.js";
-
-const SSH_PORT = 22;
 
 export interface Candidate extends Destination {
   readonly resources: GroupResources;

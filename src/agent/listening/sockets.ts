@@ -4,13 +4,11 @@
  * It asks `ss`, because /proc/net hides whether an IPv6 wildcard also takes IPv4, and lists every connection.
  */
 import { isIPv6 } from "node:net";
+import type { Port } from "../../config/ports.js";
 import { plain } from "../host/addresses/neighbours.js";
 import { outputOf } from "../host/tools.js";
 
-export interface Port {
-  readonly protocol: "tcp" | "udp";
-  readonly port: number;
-}
+export type { Port };
 
 /** A port at one address. */
 export interface Destination extends Port {

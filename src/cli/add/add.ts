@@ -12,6 +12,7 @@ import { formatDuration } from "../../schema/values.js";
 import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { type InviteOptions, inspectCluster, viewOf } from "../join/cluster.js";
+import { freePorts } from "../join/free-ports.js";
 import { invite } from "../join/invite.js";
 import { isHeard, planAgent } from "../join/invite-agent.js";
 import { withClient } from "../request/ask.js";
@@ -48,6 +49,7 @@ export async function add(wanted: string | undefined, options: AddOptions, cli: 
         .map((name) => ({ site, name })),
     );
     for (const agent of missing) await inviteAgent(agent, added, options, cli);
+    await freePorts({ config, status }, id, options, cli);
     const next = isObserved ? ["pointsman status", `pointsman enable ${id}`] : ["pointsman status"];
     if (options.json) cli.json({ group: id, changed: changed || missing.length > 0, commands: next });
     else

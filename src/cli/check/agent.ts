@@ -17,6 +17,7 @@ import { serviceWarnings } from "../../agent/host/systemd/service-warnings.js";
 import { servicesOf } from "../../agent/host/systemd/services.js";
 import { withoutLeft } from "../../agent/leave/record.js";
 import { ListeningCheck } from "../../agent/listening/check.js";
+import { UnfencedCheck } from "../../agent/listening/unfenced.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupPorts } from "../../config/endpoints.js";
@@ -106,6 +107,7 @@ export async function checkAgentHere(file: string, isFirst: boolean): Promise<Ag
     ...found,
     ...(await Promise.all([...balancers, ...watches, ...units, checkDatabases(config, isFirst)])).flat(),
     ...(await checkListening(listening)),
+    ...(await checkListening(new UnfencedCheck({ ...config, file }))),
     ...checkCertificate(tls),
     ...listen,
     ...(await firewallWarnings(() => agentPorts(config, checked), peers)),
@@ -154,7 +156,7 @@ async function checkWatch(watch: ProcessWatch): Promise<HostFinding> {
 }
 
 /** Only warnings: a standby that may work is better than none. */
-function checkListening(listening: ListeningCheck): Promise<HostFinding[]> {
+function checkListening(listening: ListeningCheck | UnfencedCheck): Promise<HostFinding[]> {
   return listening.faults().then(
     (faults) => faults.map(({ group, message }) => warning(`servers of ${group}`, message)),
     (thrown: unknown) => [warning("servers", messageOf(thrown))],

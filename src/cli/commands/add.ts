@@ -3,7 +3,7 @@ import { type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import type { AddOptions } from "../add/add.js";
 import { ADDING, GUIDED, QUESTIONS } from "../setup/questions.js";
-import { withInvitation } from "./invite.js";
+import { withInvitation, withPorts } from "./invite.js";
 
 export function registerAdd(program: Command, cli: Cli, user: string): void {
   const command = program
@@ -24,7 +24,7 @@ export function registerAdd(program: Command, cli: Cli, user: string): void {
     QUESTIONS.zone,
   ])
     command.addOption(new Option(flag, text).argParser<unknown>(parse));
-  withInvitation(command, user).action(async (name: string | undefined, options: AddOptions) => {
+  withInvitation(withPorts(command), user).action(async (name: string | undefined, options: AddOptions) => {
     await (await import("../add/add.js")).add(name, options, cli);
   });
 }

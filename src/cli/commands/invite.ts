@@ -1,6 +1,7 @@
 /** `pointsman invite`: prints the line that makes another machine a witness or an agent, and waits until it is used. */
 import { isIP } from "node:net";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Port, readRange } from "../../config/ports.js";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
 import type { InviteOptions } from "../join/cluster.js";
@@ -35,12 +36,8 @@ export function registerInvite(program: Command, cli: Cli, user: string): void {
     .addOption(
       idOption("--replace <agent>", "the agent whose old host is powered off for good").conflicts("name"),
     )
-    .option(
-      "--ports <ports>",
-      "the TCP ports to fence, such as 80,443 (default: those of the checks)",
-      parsePorts,
-    )
     .option("--despite-trial", "add it even if the group's preflight check fails", false);
+  withPorts(agent);
   withVirtualAddress(agent, cli, () => withInvitation(agent, user));
   agent.action(async (group: string | undefined, given: AgentOptions) => {
     const options = { ...given, ...(group !== undefined && { group }) };
@@ -58,6 +55,16 @@ export function withInvitation(command: Command, user: string): Command {
     )
     .addOption(dirOption());
   return withChangeOptions(command, user);
+}
+
+export function withPorts(command: Command): Command {
+  return command
+    .option(
+      "--ports <ports>",
+      "ports to fence besides those that `join` finds, such as 8443,5060/udp",
+      parsePorts,
+    )
+    .option("--open <ports>", "ports that stay open at a standby on purpose, such as 9100", parsePorts);
 }
 
 /** Lets --address, which `addCommon` adds, also name a virtual address. Unlike a witness's, that has no port. */
@@ -88,8 +95,11 @@ function idOption(flags: string, description: string): Option {
   });
 }
 
-function parsePorts(text: string, before: readonly number[] = []): number[] {
-  const ports = text.split(",").map((port) => (/^ *\d+$/.test(port) ? Number(port) : 0));
-  if (ports.every((port) => port >= 1 && port <= 65_535)) return [...new Set([...before, ...ports])];
-  throw new InvalidArgumentError("Give ports from 1 to 65535, such as 80,443.");
+function parsePorts(text: string, before: readonly Port[] = []): Port[] {
+  const ports = text.split(",").map((word): Port => {
+    const range = readRange(word.trim());
+    if (range !== null && range.from === range.to) return { protocol: range.protocol, port: range.from };
+    throw new InvalidArgumentError("Give ports from 1 to 65535, such as 80,443,443/udp.");
+  });
+  return [...before, ...ports];
 }

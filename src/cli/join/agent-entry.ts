@@ -1,7 +1,6 @@
 /** A new group's entry in the agent's file, from the offer and from what this host has. */
 import { BlockList, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { canReset } from "../../agent/host/nftables/gate-features.js";
 import type { Cli } from "../../text/terminal.js";
 import { takeDatabase } from "../database/take.js";
 import type { Machine } from "../setup/machine.js";
@@ -9,13 +8,13 @@ import { type Prompter, refuse } from "../setup/prompt.js";
 import { parseUnits, UNITS_QUESTION } from "../setup/unit-list.js";
 import { ownHosts } from "./addresses.js";
 import { notReady } from "./codes.js";
+import type { PortFencer } from "./fence-ports.js";
 import type { JoinOptions } from "./joiner.js";
 import type { Guarded } from "./messages.js";
 
 export interface Taking {
   readonly site: string;
-  /** What `ports.allow` needs for the witnesses. */
-  readonly sources: readonly string[];
+  readonly fencer: PortFencer;
   readonly machine: Machine;
   readonly prompter: Prompter;
   readonly options: JoinOptions;
@@ -24,14 +23,17 @@ export interface Taking {
 
 /** Throws `CliError`. */
 export async function entryFor(guarded: Guarded, taking: Taking): Promise<object> {
-  const { site, sources, machine, prompter, options, cli } = taking;
+  const { site, fencer, machine, prompter, options, cli } = taking;
   const { group, hosts, managed } = guarded;
   const { address, tcp, udp } = managed ?? guarded;
   const byHand = notReady(
     `the configuration does not say what this host holds for ${group}: write groups.${group} into ${machine.paths.agent} (docs/guides/agents.md); the other keys are added for you`,
   );
   const mustAsk = managed?.units?.length === 0;
-  if ((address === null && tcp.length === 0 && managed === undefined) || (mustAsk && !process.stdin.isTTY))
+  if (
+    (address === null && tcp.length + udp.length === 0 && managed === undefined) ||
+    (mustAsk && !process.stdin.isTTY)
+  )
     throw byHand;
   // A fence on the wrong host would protect nothing, and look fine.
   if (hosts.length > 0 && (await ownHosts(hosts)).length === 0 && !options.despiteChecks)
@@ -40,6 +42,7 @@ export async function entryFor(guarded: Guarded, taking: Taking): Promise<object
     );
   const addresses = address === null ? undefined : placeOf(address, options.interface);
   const units = managed?.units && (await unitsHere(group, managed.units, taking));
+  const ports = await fencer.sectionFor(guarded, units ?? []);
   const database =
     managed?.database &&
     (await takeDatabase(
@@ -48,9 +51,7 @@ export async function entryFor(guarded: Guarded, taking: Taking): Promise<object
     ));
   return {
     ...(addresses && { addresses }),
-    ...(tcp.length > 0 && {
-      ports: { tcp, ...(udp.length > 0 && { udp }), allow: [...sources], refuse: await refusalHere(cli) },
-    }),
+    ...(ports && { ports }),
     ...(database && { database }),
     ...(units && { services: units.map((unit) => ({ unit })) }),
   };
@@ -83,15 +84,6 @@ async function unitsHere(
     { flag: "a unit", text: `${group}: ${UNITS_QUESTION}`, parse },
     offered.join(" ") || undefined,
   );
-}
-
-/** A client that is refused tries again at once, whereas one whose packets are dropped waits for its timeout. */
-async function refusalHere(cli: Cli): Promise<"reset" | "drop"> {
-  if (await canReset()) return "reset";
-  cli.note(
-    "warning: this host cannot reject connections, which needs nftables and Linux 5.9, so clients will hang while it is a standby",
-  );
-  return "drop";
 }
 
 /** The interface whose network has the address, which also supplies a missing prefix. */

@@ -1,5 +1,6 @@
 /** The cluster's side of an agent's join: what it will guard, and the change of the configuration that lists it. */
 import { isMap } from "yaml";
+import { formatPort } from "../../config/ports.js";
 import { type SiteId, siteId } from "../../core/base/ids.js";
 import { type StatusReport, unknownGroupText } from "../../core/model/admin.js";
 import {
@@ -17,6 +18,8 @@ import { agentFence } from "../setup/guided-file.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
 import { joinError } from "./codes.js";
 import { describeGuarded, guardedOf, type Wishes } from "./guarded.js";
+import { checkedOn, knownPorts, unequalFences } from "./known-ports.js";
+import type { Guarded } from "./messages.js";
 
 export interface AgentOptions extends InviteOptions, Wishes {
   readonly group?: string;
@@ -58,9 +61,14 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
       `${group.id} has no primary, so an agent would block its traffic`,
       `first make the serving site primary, with \`pointsman switchover ${group.id} --to SITE\``,
     );
-  const guarded = groups.map((one) =>
-    guardedOf(one, site, { ...(one === group && options), serving: servingSiteOf(status, one.id) }),
-  );
+  const guardedIn = (now: StatusReport): Guarded[] =>
+    groups.map((one) =>
+      guardedOf(one, site, {
+        ...(one === group && options),
+        serving: servingSiteOf(status, one.id),
+        known: knownPorts(now, one.id, name),
+      }),
+    );
   const isFurther = isRunning && !isHeard(status, name, group.id);
   await listAgent(cluster, { name, site, group }, options, true);
   let undo: Undo | null = null;
@@ -73,10 +81,12 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     keepsCertificate: isFurther,
     intro: isHeard(status, name, group.id)
       ? [
-          `Agent ${name} is running (for a further host, give --name). To update the witnesses in its file, run this on its host:`,
+          `Agent ${name} is running (for a further host, give --name). To bring its file up to date, run this on its host:`,
         ]
       : [
-          ...guarded.slice(0, isFurther ? 1 : undefined).map((one) => describeGuarded(one, site)),
+          ...guardedIn(status)
+            .slice(0, isFurther ? 1 : undefined)
+            .map((one) => describeGuarded(one, site)),
           ...(mode === "observe"
             ? [`Nothing is blocked or moved before \`pointsman enable ${group.id}\`.`]
             : []),
@@ -106,7 +116,8 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         witnesses: votersIn(view),
         site,
         tlsMode,
-        groups: guarded,
+        groups: guardedIn(view.status),
+        checked: checkedOn(view.config, groups, site),
         isRunning,
         keepsCertificate: isFurther,
         isObserved: mode === "observe",
@@ -144,6 +155,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     },
     summary: async (host) => [
       `Agent ${name} ${isFurther ? `has taken ${group.id}` : isRunning ? "is updated" : "has joined"} at ${host}.`,
+      ...unequalFences(await client.status(), group.id, name),
       ...(options.isPartOfAdd ? [] : nextSteps(await viewOf(client), group.id, options)),
     ],
   };
@@ -286,7 +298,7 @@ function nextSteps(
     named,
     `--site ${bare.site}`,
     virtualAddress && `--address ${virtualAddress}`,
-    ports && `--ports ${ports.join()}`,
+    ports && `--ports ${ports.map(formatPort).join()}`,
   ];
   return [
     `${id} cannot fail over until every agent of site ${bare.site} runs.`,

@@ -24,6 +24,7 @@ import { Prompter } from "../setup/prompt.js";
 import { hostOf, ownHosts, unreachableWitnesses } from "./addresses.js";
 import { entryFor } from "./agent-entry.js";
 import { notReady, occupied } from "./codes.js";
+import { PortFencer } from "./fence-ports.js";
 import { type Joiner, type JoinOptions, textOf } from "./joiner.js";
 import type { AgentOffer } from "./messages.js";
 
@@ -129,14 +130,21 @@ async function agentFile(
     "witnesses",
     Object.fromEntries(offer.witnesses.map(({ id, peers }) => [id, peers.length === 1 ? peers[0] : peers])),
   );
+  const { despiteChecks } = options;
+  const fencer = new PortFencer({ yaml, file, offer, sources, despiteChecks, prompter, cli });
+  const isNew = !yaml.hasIn(["groups", offer.groups[0]?.group]);
   for (const one of offer.groups) {
     const path = ["groups", one.group];
     if (!yaml.hasIn(path))
-      yaml.setIn(path, await entryFor(one, { site, sources, machine, prompter, options, cli }));
+      yaml.setIn(
+        path,
+        yaml.createNode(await entryFor(one, { site, fencer, machine, prompter, options, cli })),
+      );
     // The first group is the one that the invitation is about.
     else if (one === offer.groups[0])
       cli.note(`${one.group} keeps the addresses and ports that ${file} gives it.`);
   }
+  await fencer.settle(isNew);
   const text = yaml.toString({ lineWidth: 0 });
   const read = parseAgentConfig(text, file);
   if (read.kind === "refused") throw notReady(...read.errors.map(formatProblem));

@@ -12,6 +12,7 @@
 import { createHmac, createPublicKey, type KeyObject, sign, timingSafeEqual, verify } from "node:crypto";
 import { deflateSync, inflateSync } from "node:zlib";
 import { z } from "zod";
+import type { ReportedPorts } from "../../core/model/agents/agent.js";
 import type { WitnessConfig } from "../../core/model/config.js";
 import { CONFIG_BYTES_MAX } from "../../io/limits/files.js";
 import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
@@ -68,6 +69,8 @@ export interface AgentOffer extends CommonOffer {
   readonly isStandby: boolean;
   /** Its groups only observe, and no agent of another site reports on them yet. */
   readonly isFirst?: boolean;
+  /** The ports that each group's checks use on this host, such as "53/udp". 0.5.0 neither sends nor reads it. */
+  readonly checked?: Readonly<Record<string, readonly string[]>>;
 }
 
 export interface Traffic {
@@ -84,6 +87,20 @@ export interface Guarded extends Traffic {
   readonly hosts: readonly string[];
   /** Takes the place of the traffic above, which is then empty: an older `join` must refuse, and not guard a part. */
   readonly managed?: Managed;
+  /** Absent: clients do not use the host's own addresses, or `invite` is of 0.5.0. */
+  readonly byPorts?: ByPorts;
+}
+
+/** What `join` needs to find a service's further ports. That of 0.5.0 ignores it, and fences only the traffic. */
+export interface ByPorts {
+  /** The ports that stay open on purpose. */
+  readonly open: readonly string[];
+  /** The hosts that the group's checks ask, at all sites. */
+  readonly peers: readonly string[];
+  /** What the group's other agents fence. Absent: none has reported that. */
+  readonly known?: ReportedPorts;
+  /** Another site, whose host knows the ports that nobody has named. */
+  readonly servedAt?: string;
 }
 
 export interface Managed extends Traffic {

@@ -221,12 +221,13 @@ export class AgentWatch {
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
-        groups: heldGroups(report).map(({ group, serving, trouble, running, ungated, data }) => ({
+        groups: heldGroups(report).map(({ group, serving, trouble, running, ungated, ports, data }) => ({
           group,
           serving,
           trouble,
           ...(running === undefined ? {} : { running }),
           ...(ungated && { ungated }),
+          ...(ports && { ports }),
           ...(data?.facts.whyAsynchronous && { whyAsynchronous: data.facts.whyAsynchronous }),
         })),
       }))

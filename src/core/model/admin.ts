@@ -8,6 +8,7 @@
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
+import type { ReportedPorts } from "./agents/agent.js";
 import type { FailsafeStatus } from "./agents/failsafe-status.js";
 import type { LeaveCommand } from "./agents/leave.js";
 import type { RefusalCode } from "./code.js";
@@ -416,6 +417,7 @@ export interface AgentHeard {
     readonly running?: boolean;
     /** True: traffic may pass without a lease, whatever `serving` says. */
     readonly ungated?: boolean;
+    readonly ports?: ReportedPorts;
     /** As in `DataFacts`. Within a process only. */
     readonly whyAsynchronous?: string;
   }[];

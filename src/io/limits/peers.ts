@@ -73,6 +73,9 @@ export const AGENT_GROUPS_MAX = 1024;
 /** Ports of one group's checks that a witness tells an agent. Further ones are left out. */
 export const CHECKED_PORTS_MAX = 16;
 
+/** Entries of one group's `ports` that an agent reports. A host that joins cannot copy a longer fence. */
+export const REPORTED_PORTS_MAX = 64;
+
 /** Commands to an agent, or their outcomes, for one group. A plan waits for one at a time. */
 export const GROUP_ORDERS_MAX = 16;
 

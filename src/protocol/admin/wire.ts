@@ -18,6 +18,7 @@ import type {
   StatusSelection,
   WithheldMove,
 } from "../../core/model/admin.js";
+import type { ReportedPorts } from "../../core/model/agents/agent.js";
 import type { GapSeries, GapTotals } from "../../core/model/agents/gap.js";
 import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
@@ -388,6 +389,14 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
           trouble: nullable(string),
           running: optional(flag),
           ungated: optional(flag),
+          ports: optional(
+            message<ReportedPorts>({
+              named: list(string),
+              assumed: list(string),
+              open: list(string),
+              allow: list(string),
+            }),
+          ),
         }),
       ),
     }),

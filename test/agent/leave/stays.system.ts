@@ -66,6 +66,17 @@ test("without systemd, the fence at boot shuts the ports that a leave has kept",
   assert.equal(sh(`${/`(.*?)`/.exec(remark)?.[1]}; nft list ruleset; ${boot}; nft list ruleset`), "");
 });
 
+test("a port that was fenced only by default stays shut only if the service is down", { skip }, async (t) => {
+  const down = await stage(t, () => ({ ports: { tcp: [8080], assumed: [80] } }));
+  assert.match(down.task<LeavePlan>("describe", "standby").warnings.join(), /^port 8080, 80 stays shut/);
+  const database = await stage(t, (folder) => ({
+    ports: { assumed: [80, "443/udp"] },
+    database: { postgresql: { data: join(folder, "main"), hosts: { a: "10.77.0.1", b: "10.77.0.2" } } },
+  }));
+  database.sh("mkdir main");
+  assert.doesNotMatch(database.task<LeavePlan>("describe", "standby").warnings.join(), /stays shut/);
+});
+
 test("a leave lists the writes that rejoins have set aside", { skip }, async (t) => {
   const { folder, sh, task } = await stage(t, (folder) => ({
     ports: { tcp: [5432], allow: ["10.77.0.0/24"] },

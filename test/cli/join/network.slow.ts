@@ -130,7 +130,7 @@ test("an agent joins on its own host only, and learns of a further group and a w
   const agent = await obey(2, first);
   assert.match(succeeded(await first.done), /invite agent shop --site a/);
   assert.deepEqual(fileOf("2/agent.yaml").groups, {
-    shop: { ports: { tcp: [8080], allow: ["witnesses"], refuse: "reset" } },
+    shop: { ports: { tcp: [8080], assumed: [80, 443, "443/udp"], allow: ["witnesses"], refuse: "reset" } },
   });
 
   // The first machine sees the third as 10.0.3.99.

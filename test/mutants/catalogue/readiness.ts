@@ -202,6 +202,13 @@ const BUGS: readonly (readonly [
     "would refuse clients",
     "sim/readiness",
   ],
+  [
+    "a port outside the fence leaves the group ready",
+    READY,
+    witness("status/readiness", "preflight.warnings.filter(isUnfenced)", "preflight.warnings.slice(0, 0)"),
+    "outside the fence",
+    "sim/readiness",
+  ],
 ];
 
 export const READINESS: readonly Mutant[] = BUGS.map(

@@ -41,7 +41,8 @@ export function adoptionOf(
   const isSaved = listing.fingerprints?.has(bootMark()) !== true;
   for (const [name, { addresses, opening }] of listing.groups) {
     const group = wanted.get(name);
-    const isSame = group !== undefined && listing.fingerprints?.has(groupFingerprint(group)) === true;
+    const isSame =
+      group !== undefined && groupFingerprints(group).some((one) => listing.fingerprints?.has(one));
     if (!isSame) outdated.set(name, addresses);
     if (!isSame || isSaved || opening === null) continue;
     const untilWallMs = opening.untilWallMs ?? at.wallMs + opening.timerMs;
@@ -53,7 +54,7 @@ export function adoptionOf(
 
 /** For the rules as a whole, which another release or kernel may write differently, each group, and the boot. */
 export function fingerprints(rules: GateRules): string[] {
-  return [digest([rules.features, rules.build(0)]), ...rules.groups.map(groupFingerprint), bootMark()];
+  return [digest([rules.features, rules.build(0)]), ...rules.groups.flatMap(groupFingerprints), bootMark()];
 }
 
 /** Whether the listed tables are exactly what these rules would build. */
@@ -61,6 +62,17 @@ export function isBuiltFrom({ fingerprints: found, tables }: GateListing, rules:
   return (
     rules.families.every((family) => tables.some((table) => table.family === family)) &&
     fingerprints(rules).every((one) => found?.has(one))
+  );
+}
+
+/**
+ * The list of ports may change under an open gate, because the new rules keep its timer. 0.5.0 knows only the
+ * fingerprint that has the list.
+ */
+function groupFingerprints(group: GroupResources): string[] {
+  const { ports } = group;
+  return (ports === null ? [group] : [group, { ...group, ports: { ...ports, ports: [] } }]).map(
+    groupFingerprint,
   );
 }
 

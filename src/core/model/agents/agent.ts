@@ -91,6 +91,18 @@ export interface AgentGroupReport {
   readonly shut?: GateChange;
   /** Grows whenever a witness's prompt finds the watched processes running. Absent: never. */
   readonly looks?: number;
+  /** Absent: it fences no ports, or is of 0.5.0. */
+  readonly ports?: ReportedPorts;
+}
+
+/** A group's `ports` in an agent's file, as written there. No witness reads it: it is for the hosts that join later. */
+export interface ReportedPorts {
+  /** Those of `tcp` and `udp`, such as "443/udp". */
+  readonly named: readonly string[];
+  readonly assumed: readonly string[];
+  readonly open: readonly string[];
+  /** Without the word `witnesses`. */
+  readonly allow: readonly string[];
 }
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */

@@ -56,9 +56,18 @@ export function refusesClients({ code }: Pick<Fault, "code">): boolean {
   return code === LOGIN_MISSING || code === NOT_LISTENING;
 }
 
-/** Orders faults that stop a switch equally: refused clients first, and cautions last. */
+/** The code of the fault that a service listens on a port that its agent does not fence. */
+export const PORT_UNFENCED = "port_unfenced";
+
+/** Whether two sites could serve at some port. That stops no switch, but makes the group not ready. */
+export function isUnfenced({ code }: Pick<Fault, "code">): boolean {
+  return code === PORT_UNFENCED;
+}
+
+/** Orders faults that stop a switch equally: those that make the group not ready first, and cautions last. */
 function byConcern(one: Pick<Fault, "code">, other: Pick<Fault, "code">): number {
-  const rank = (fault: Pick<Fault, "code">): number => (refusesClients(fault) ? 0 : isCaution(fault) ? 2 : 1);
+  const rank = (fault: Pick<Fault, "code">): number =>
+    refusesClients(fault) || isUnfenced(fault) ? 0 : isCaution(fault) ? 2 : 1;
   return rank(one) - rank(other);
 }
 
@@ -267,6 +276,8 @@ export const READINESS_CODES = {
   standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
   login_missing: "the standby's database would refuse a login that the primary's admits",
   not_listening: "a server that runs at the standby would not listen at the address that moves",
+  port_unfenced:
+    "a service listens on a port that its agent does not fence, so a standby would serve there too",
   listen_caution:
     "a caution: a server may not listen at the address that moves, but the agent cannot be sure, or its file says that this is intended",
   cold_standby:

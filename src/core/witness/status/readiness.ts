@@ -29,6 +29,7 @@ import {
   isChecked,
   isDiskFault,
   isRouteFinding,
+  isUnfenced,
   type Obstacle,
   PRIMARY_UNKNOWN,
   type Readiness,
@@ -133,6 +134,8 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
     // Last, because it may stand for long, and must not keep people from hearing of what stops the failover.
     ...refusalsAt(to),
+    // At any site, since the primary becomes a standby.
+    ...preflight.warnings.filter(isUnfenced).map((one) => ({ ...one, passes: false })),
   ];
   const stays = found.filter(({ passes }) => !passes);
   return {
@@ -143,7 +146,7 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
     warnings: [
       ...refusals.filter(({ site }) => site !== primary && site !== to),
-      ...preflight.warnings.filter((one) => !isCaution(one)),
+      ...preflight.warnings.filter((one) => !isCaution(one) && !isUnfenced(one)),
       ...failsafe.warnings,
     ],
     ...(cautions.length === 0 ? {} : { cautions }),

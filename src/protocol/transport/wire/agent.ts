@@ -13,6 +13,7 @@ import type {
   Order,
   OrderOutcome,
   PeerAgent,
+  ReportedPorts,
 } from "../../../core/model/agents/agent.js";
 import { MACHINE_IDS_MAX } from "../../../core/model/agents/agent-faults.js";
 import type {
@@ -34,7 +35,12 @@ import {
 import { SHUTDOWN_STAGES } from "../../../core/model/agents/shutdown.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/status/readiness.js";
-import { AGENT_GROUPS_MAX, FAILSAFE_MEMBERS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
+import {
+  AGENT_GROUPS_MAX,
+  FAILSAFE_MEMBERS_MAX,
+  GROUP_ORDERS_MAX,
+  REPORTED_PORTS_MAX,
+} from "../../../io/limits/peers.js";
 import {
   type Codec,
   checked,
@@ -97,6 +103,8 @@ const gap = message<Gap>({
   isEpochOver: flag,
 });
 
+const entries = list(text, REPORTED_PORTS_MAX);
+
 const claim = message<AgentGroupReport>({
   group: name,
   seen: epochCount,
@@ -113,6 +121,9 @@ const claim = message<AgentGroupReport>({
   opened: optional(message<GateChange>(gateChange)),
   shut: optional(message<GateChange>(gateChange)),
   looks: optional(count),
+  ports: optional(
+    message<ReportedPorts>({ named: entries, assumed: entries, open: entries, allow: entries }),
+  ),
   ungated: optional(flag),
   faults: missingIfEmpty(
     list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),

@@ -193,6 +193,18 @@ test("a changed or removed group is shut and loses its addresses, while the othe
   assert.doesNotMatch(addresses(), /10\.77\.0\.5/);
 });
 
+test("a group's list of ports changes without shutting its gate", { skip }, async (t) => {
+  const { start, nft } = scene(t);
+  const fencing = (...numbers: number[]): GroupResources => {
+    const ports = numbers.map((port) => ({ protocol: "tcp" as const, from: port, to: port }));
+    return { ...at("web"), ports: { ports, allow: [], refuse: "reset" } };
+  };
+  await (await start([fencing(80, 8080)])).host.serve({ group: "web", forMs: LONG_MS });
+  assert.deepEqual(Object.keys((await start([fencing(443, 8080)])).openGates), ["web"]);
+  assert.match(nft(`list chain inet ${TABLE} arrive`), /tcp dport \{ 443, 8080 \}/);
+  assert.match(nft(`list chain inet ${TABLE} cut-web`), /@lease-web-\d .*return/);
+});
+
 test("a table without fingerprints opens no gate, and its addresses are removed", {
   skip,
 }, async (t) => {

@@ -458,6 +458,19 @@ test("a group that only observes names every site that would refuse clients, and
   );
 });
 
+test("a port outside the fence hides no other obstacle, and is named while the group only observes", () => {
+  const open: Fault = { ...REFUSES, site: C, code: "port_unfenced", message: "port 443" };
+  assert.equal(brief(report(settled(), W, [open, EDITED])), "not_ready b foreign_change port_unfenced");
+  const log = report(settled(), W, [open]);
+  const input = inputOf(log);
+  const { state, obstacles } = readinessOf(log.state, {
+    ...input,
+    group: { ...input.group, mode: "observe" },
+    state: { ...input.state, observed: { ...input.state.observed, site: A } },
+  });
+  assert.deepEqual([state, ...obstacles.map(({ code }) => code)], ["pending", "observing", "port_unfenced"]);
+});
+
 test("a partner's standby that would refuse clients is an obstacle too", () => {
   const log = report(settled(), W, [REFUSES]);
   const partner = inputOf(log);

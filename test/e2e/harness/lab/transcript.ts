@@ -70,13 +70,14 @@ export async function invitationOf(invite: Terminal, at = 0): Promise<string> {
 
 /**
  * Every command must succeed. Resolves with the lines that the transcript shows but nothing printed. `secret` is typed
- * for the answer `…`. `unshown` answers the questions that the transcript leaves out; by default, Ctrl-D fails them.
+ * for the answer `…`. `unshown` answers the questions that the transcript leaves out; by default, Ctrl-D fails them,
+ * except that the ports of a host's other services stay open.
  */
 export async function play(
   lab: Lab,
   commands: readonly Command[],
   secret = (): string => "",
-  unshown = (_question: string): string => "\x04",
+  unshown = (question: string): string => (question.startsWith("Which of these ports") ? "" : "\x04"),
 ): Promise<readonly string[]> {
   const terminals: Terminal[] = [];
   const isJoin = (at: number): boolean => commands[at]?.line.startsWith("sudo pointsman join") === true;
