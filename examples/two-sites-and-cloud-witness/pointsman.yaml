@@ -6,7 +6,7 @@
 # `pointsman config check` says what is wrong with it, and what is legal and unwise. docs/reference/configuration.md explains each key.
 
 cluster: acme
-version: 1                  # raise it with every edit
+version: 1                  # `config apply` numbers later versions itself
 tls: {}                     # `pointsman tls init` makes the certificates
 
 witnesses:                  # keep the order: it numbers the witnesses

@@ -51,6 +51,7 @@ import { UnfencedCheck } from "./listening/unfenced.js";
 import { watchMachineIds } from "./machine-ids.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { AgentRuntime } from "./runtime.js";
+import { markNewData, TLS_BY_DEFAULT, withTlsDefault } from "./tls-default.js";
 
 /** Fine enough for the shortest lease that a configuration may have. Unit: ms. */
 const TICK_MS = 20;
@@ -137,9 +138,11 @@ export async function startAgent(
     const [found, tls, opened] = await Promise.all([
       // After a group's first epoch nobody asks.
       addressesFound(groups.filter(({ group }) => !lookup(memory, group)?.seen)),
-      openAgentTls(config, log),
+      withTlsDefault(config).then((full) => openAgentTls(full, log)),
       openDatabases(config),
     ]);
+    if (config.tls === undefined && tls.mode === "require" && tls.files.current === null)
+      log.error({ code: "tls_files" }, TLS_BY_DEFAULT);
     const pins = await TlsPins.open(dataDir, (message) => log.error({ code: "tls_files" }, message));
     const incarnation = randomInt(2 ** 47);
     links = new Links(config, { incarnation, tls, pins, log, members });
@@ -172,6 +175,7 @@ export async function startAgent(
     const serving = await withServices(found, host.services);
     const saved = loadHandover(config, turn);
     if (saved !== null) host.inherit(saved.host);
+    await markNewData(config);
     // The writer of handover state has made its epochs durable.
     const epochs = await (saved === null ? EpochFile.open : EpochFile.read)(dataDir, { cluster, agent });
     if (epochs.notice !== null) log.warn({ code: "storage_repaired" }, epochs.notice);

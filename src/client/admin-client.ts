@@ -37,12 +37,10 @@ import {
 } from "../protocol/admin/requests.js";
 import type { AcceptedResponse, HistoryPage, WatchMessage } from "../protocol/admin/wire.js";
 import {
-  type ConfigAdoption,
   type ConfigProposal,
   type ConfigQuery,
   type ConfigReport,
   type ConfigTrial,
-  configAdoption,
   configProposal,
   configQuery,
 } from "../protocol/admin/wire-config.js";
@@ -286,16 +284,6 @@ export class AdminClient {
   async applyConfig(request: Given<ConfigProposal, "document">): Promise<AcceptedResponse> {
     const proposal = { session: newSession(), ...this.#proposal(request) };
     const answer = await this.#withTrial((witness) => witness.applyConfig(proposal, CALL_TIMEOUT_MS));
-    return expectKind(answer, "accepted");
-  }
-
-  /** Makes the cluster the source of the configuration; with `source: "files"`, reverts to the witnesses' files. */
-  async adoptConfig(request: Given<ConfigAdoption> = {}): Promise<AcceptedResponse> {
-    const defaults = { source: "cluster", by: this.#settings.by, reason: "", session: newSession() } as const;
-    if (![undefined, "cluster", "files"].includes(fieldsOf("adoptConfig", request).source))
-      throw usage(`source is ${JSON.stringify(request.source)}: give "cluster" or "files"`);
-    const adoption = filled(configAdoption, defaults, request);
-    const answer = await this.#withTrial((witness) => witness.adoptConfig(adoption, CALL_TIMEOUT_MS));
     return expectKind(answer, "accepted");
   }
 

@@ -103,7 +103,6 @@ export interface AdminConnection {
   getConfig: Call<"GetConfig">;
   tryConfig: Call<"TryConfig", ConfigProposal>;
   applyConfig: Call<"ApplyConfig", ConfigProposal>;
-  adoptConfig: Call<"AdoptConfig">;
   join: Call<"Join">;
   relayJoin: Call<"RelayJoin">;
   /** Ends the connection at once, with any call that is still running. */
@@ -323,7 +322,6 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
     getConfig: unary("GetConfig"),
     tryConfig: upload("TryConfig"),
     applyConfig: upload("ApplyConfig"),
-    adoptConfig: unary("AdoptConfig"),
 
     async exercise(entries, timeoutMs) {
       const method = clientMethod("Exercise");

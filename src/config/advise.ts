@@ -98,7 +98,7 @@ function adviseCost(config: ClusterConfig, warn: Warn): void {
 function adviseTls(config: ClusterConfig, warn: Warn): void {
   const open = modeWarning(config);
   if (open !== null)
-    warn(open.code, config.tls === undefined ? ["witnesses"] : ["tls", "mode"], open.message, open.remedy);
+    warn(open.code, config.tls === undefined ? ["tls"] : ["tls", "mode"], open.message, open.remedy);
   if (config.tls?.expired === "refuse")
     warn(
       "expired_refused",
@@ -238,12 +238,6 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
   const path = ["groups", group.id];
   if (group.sites.length === 1) {
     warn("single_site_group", [...path, "sites"], "the group has one site", "Add a standby.");
-  }
-  if (group.fence.kind === "none") {
-    const message = "nothing stops a cut-off site from continuing to serve";
-    const remedy =
-      "Give a command that takes the old site out of service (fence: { exec: [...] }), let agents hold its addresses (fence: agent), or accept it for a stateless service (fence: none).";
-    warn("unfenced", [...path, "fence"], message, remedy);
   }
   if (group.route.length === 0 && group.promote === null && group.fence.kind !== "agent") {
     warn(

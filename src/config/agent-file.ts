@@ -11,6 +11,7 @@ import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
 import type { TlsConfig } from "../core/model/access.js";
 import { isObject } from "../core/model/log/shape.js";
 import type { PeerAddress } from "../core/witness/contract.js";
+import { usualTls } from "../io/tls/credentials.js";
 import type { BalancerConfig } from "../kinds/balancers/drivers.js";
 import { always, exactlyOne, named, oneOrMore, section } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
@@ -53,7 +54,7 @@ import {
 } from "./host-config.js";
 import { overlaps, readRange } from "./ports.js";
 import { readConfigText } from "./read-file.js";
-import { machineTlsSchema } from "./schema.js";
+import { agentTlsSchema } from "./schema.js";
 import { buildHook } from "./step-schema.js";
 
 /** An agent's file, as the program uses it. */
@@ -72,7 +73,7 @@ export interface AgentConfig extends HostConfig {
   readonly listen?: string;
   /** Absent: none. */
   readonly balancers?: readonly BalancerConfig[];
-  /** Absent: it uses TLS as soon as there are files in the usual directory. */
+  /** Absent: the file does not say (agent/tls-default.ts). */
   readonly tls?: Omit<TlsConfig, "metrics">;
 }
 
@@ -333,9 +334,11 @@ export const agentFileSchema = z.strictObject({
     filePath,
     "A [device](guides/services.md#watchdog) that resets the host if the agent hangs.",
   ),
-  tls: optional(machineTlsSchema, "The agent's [certificates](operate/certificates.md).", {
-    defaultText: "`{ mode: prefer }`",
-  }),
+  tls: optional(
+    agentTlsSchema,
+    "The agent's [certificates](operate/certificates.md). `off` is for a cluster without TLS, and works like `mode: prefer`, so that the cluster can get it later.",
+    { defaultText: "`{}`, or `off` if every address is loopback" },
+  ),
   groups: describe(
     section(() => named("group", groupSchema)),
     "The resources that this host holds for each group while its site is primary. Required, unless there are `balancers`.",
@@ -395,7 +398,7 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     dataDir: root.data ?? DEFAULTS.agent.dataDir,
     witnesses,
     ...(root.listen === undefined ? {} : { listen: root.listen }),
-    ...(root.tls === undefined ? {} : { tls: root.tls }),
+    ...(root.tls === undefined ? {} : { tls: root.tls === "off" ? usualTls("prefer") : root.tls }),
     ...(root.balancers === undefined
       ? {}
       : { balancers: buildBalancers(root.balancers, root.data ?? DEFAULTS.agent.dataDir) }),

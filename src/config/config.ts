@@ -4,10 +4,10 @@
  * document.ts reads YAML, schema.ts checks each section's shape, build.ts fills in defaults, check.ts keeps the parts
  * consistent, advise.ts warns about valid but unwise settings. Nothing here throws on any text.
  */
-import { createHash } from "node:crypto";
 import type { z } from "zod";
 import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../core/model/config.js";
 import { isObject } from "../core/model/log/shape.js";
+import { hostsOf, isLoopback } from "../io/tls/warnings.js";
 import type { Advice } from "../schema/advice-codes.js";
 import { PROFILES } from "../schema/defaults.js";
 import { parseSection, withPlacesOfKeys } from "../schema/finding.js";
@@ -24,6 +24,7 @@ import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "
 import { checkDraft, checkReplicatedSize } from "./check.js";
 import { readDocument } from "./document.js";
 import { groupSchema } from "./group-schema.js";
+import { hashConfig } from "./hash.js";
 import { readNotify } from "./notify.js";
 import { readConfigText } from "./read-file.js";
 import {
@@ -45,17 +46,31 @@ export interface ConfigWarning extends Omit<Advice, "code"> {
   readonly line: number;
 }
 
+export interface AcceptedConfig {
+  readonly kind: "accepted";
+  readonly config: ClusterConfig;
+  /** SHA-256 of the canonical JSON of `config`, in hex: equal for files that mean the same. */
+  readonly hash: string;
+  readonly warnings: readonly ConfigWarning[];
+  /** False: the text has no `tls`, so `config` has the default. */
+  readonly statesTls: boolean;
+}
+
 /** The result of loading a file. */
 export type ConfigResult =
-  | {
-      readonly kind: "accepted";
-      readonly config: ClusterConfig;
-      /** SHA-256 of the canonical JSON of `config`, in hex: equal for files that mean the same. */
-      readonly hash: string;
-      readonly warnings: readonly ConfigWarning[];
-    }
+  | AcceptedConfig
   /** In the order of the file. */
   | { readonly kind: "refused"; readonly errors: readonly ConfigProblem[] };
+
+/** A cluster that already runs on such a text keeps doing so, without a fence. */
+const NO_FENCE = {
+  code: "missing",
+  message: "is missing, so a site that is cut off would keep serving",
+  remedy:
+    "Write `fence: agent`, or a hook as in `fence: { exec: [...] }`, or `fence: none` if the service stores nothing.",
+  value: null,
+  wasAccepted: true,
+} as const;
 
 /** Reads and validates the file. A file that cannot be read is an error like any other; never rejects. */
 export async function loadConfig(path: string, use: ConfigUse = "check"): Promise<ConfigResult> {
@@ -79,11 +94,7 @@ export function parseConfig(
   if (config !== null) findings.push(...checkReplicatedSize(config));
   if (config === null || findings.some((finding) => isError(finding, use)))
     return { kind: "refused", errors: inOrder(withPlacesOfKeys(findings, rootSchema).map(document.locate)) };
-  // A `fence: none` that is written out is a decision, not an oversight.
-  const advice = adviseConfig(config).filter(
-    ({ code, path }) => code !== "unfenced" || valueAt(document.value, path) === undefined,
-  );
-  const warnings = [...findings, ...advice].map(({ code, path, message, remedy, ...rest }) => ({
+  const warnings = [...findings, ...adviseConfig(config)].map(({ code, path, message, remedy, ...rest }) => ({
     code,
     path,
     message,
@@ -92,11 +103,8 @@ export function parseConfig(
     line: document.lineOf(path, "offset" in rest ? rest.offset : undefined),
   }));
   warnings.sort((a, b) => a.line - b.line);
-  return { kind: "accepted", config, hash: hashConfig(config), warnings };
-}
-
-function valueAt(root: unknown, path: Advice["path"]): unknown {
-  return path.reduce<unknown>((value, key) => (isObject(value) ? value[key] : undefined), root);
+  const statesTls = isObject(document.value) && document.value["tls"] !== undefined;
+  return { kind: "accepted", config, hash: hashConfig(config), warnings, statesTls };
 }
 
 /** Reads each section on its own, so that all mistakes show at once. Null when there are errors at a start. */
@@ -111,7 +119,7 @@ function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
   const timings = read("timings", timingsSchema, {});
   const probes = read("probes", probesSchema, {});
   const dns = raw["dns"] === undefined ? ("absent" as const) : readDns(raw["dns"], findings);
-  const tls = raw["tls"] === undefined ? null : read("tls", tlsSchema);
+  const tls = read("tls", tlsSchema, {});
   // If the profile is unreadable, any profile will do: the configuration is rejected anyway.
   const defaults = { profile: PROFILES[timings?.profile ?? "wan"], probes: probes ?? {} };
   const groups: GroupConfig[] = [];
@@ -119,7 +127,9 @@ function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
   for (const [id, group] of Object.entries(written)) {
     const path = ["groups", id];
     const section = parseSection(groupSchema, group, path, findings);
-    if (section !== null) groups.push(buildGroup(id, section, defaults, path, findings));
+    if (section === null) continue;
+    if (section.fence === undefined) findings.push({ ...NO_FENCE, path: [...path, "fence"] });
+    groups.push(buildGroup(id, section, defaults, path, findings));
   }
   const notify =
     raw["notify"] === undefined ? null : readNotify(raw["notify"], Object.keys(written), findings);
@@ -135,6 +145,7 @@ function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
   for (const finding of checkDraft(draft)) findings.push(finding);
   if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
   if (draft.witnesses === null || draft.timings === null || sites === null) return null;
+  const isLocal = raw["tls"] === undefined && draft.witnesses.flatMap(hostsOf).every(isLoopback);
   return {
     cluster: root.cluster,
     version: root.version,
@@ -144,7 +155,7 @@ function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
     groups,
     timings: draft.timings,
     dns: dns === "absent" ? null : dns,
-    ...(tls === null ? {} : { tls }),
+    ...(tls === null || tls === "off" || isLocal ? {} : { tls }),
     ...(notify === null ? {} : { notify }),
   };
 }
@@ -152,19 +163,4 @@ function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
 function readDns(value: unknown, findings: Finding[]): EmbeddedDnsConfig | null {
   const section = parseSection(dnsSchema, value, ["dns"], findings);
   return section === null ? null : buildDns(section, findings);
-}
-
-/** SHA-256 in hex of the configuration's canonical JSON: keys sorted, no blanks. */
-export function hashConfig(config: ClusterConfig): string {
-  return createHash("sha256")
-    .update(JSON.stringify(withSortedKeys(config)))
-    .digest("hex");
-}
-
-function withSortedKeys(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withSortedKeys);
-  if (!isObject(value)) return value;
-  const sorted: Record<string, unknown> = {};
-  for (const key of Object.keys(value).sort()) sorted[key] = withSortedKeys(value[key]);
-  return sorted;
 }

@@ -72,7 +72,7 @@ const window = leaf(
 export const groupSchema = z.strictObject({
   mode: describe(
     word(["automatic", "approve", "hold", "observe"]).default("automatic"),
-    "`observe`: a new group [changes nothing](operate/modes.md#observe-first) until you enable it. `approve`: [a person decides](operate/modes.md#a-person-decides). `hold`: a new group [starts on hold](operate/modes.md#hold-a-group), and becomes automatic once you resume it.",
+    "`observe`: a new group [changes nothing](operate/modes.md#observe-first) until you enable it; after that, this value keeps the mode that you chose. `approve`: [a person decides](operate/modes.md#a-person-decides). `hold`: a new group [starts on hold](operate/modes.md#hold-a-group), and becomes automatic once you resume it.",
   ),
   approveWithin: optional(
     duration({ minMs: 10_000 }),
@@ -167,8 +167,8 @@ export const groupSchema = z.strictObject({
   ),
   fence: optional(
     fenceSchema,
-    "Keeps the old site from serving, with [agents](guides/agents.md) or a [hook](guides/hooks.md). With `none` the group is `unfenced`: an isolated site keeps serving.",
-    { default: "none" },
+    "Keeps the old site from serving, with [agents](guides/agents.md) or a [hook](guides/hooks.md). With `none` the group is `unfenced`: an isolated site keeps serving, which suits only a service that stores nothing.",
+    { defaultText: "none: it must be stated" },
   ),
   data: optional(
     dataSchema,

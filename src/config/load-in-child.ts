@@ -28,6 +28,8 @@ export interface ConfigFiles {
   readonly local: LocalConfigResult;
   /** A configuration for `config apply`: validated as by `config check`, and given a version. */
   readonly change: ConfigResult;
+  /** The same for a command's edit of the stored text. */
+  readonly edit: ConfigResult;
 }
 
 const CHILD = fileURLToPath(new URL("./child.js", import.meta.url));
@@ -48,7 +50,7 @@ export async function loadInChild<K extends keyof ConfigFiles>(
   return parseInChild(kind, text, path, { waitMs });
 }
 
-/** The same for a text; `path` is only a name for messages. `version`: of a "change". */
+/** The same for a text; `path` is only a name for messages. `version`: of a "change" or an "edit". */
 export async function parseInChild<K extends keyof ConfigFiles>(
   kind: K,
   text: string,
@@ -139,6 +141,7 @@ export async function parseInProcess<K extends keyof ConfigFiles>(
     agent: async () => (await import("./agent-file.js")).parseAgentConfig(text, path, "start"),
     local: async () => (await import("./local-file.js")).parseLocalConfig(text, path),
     change: async () => (await import("./config.js")).parseConfig(text, path, "check", version),
+    edit: async () => (await import("./config.js")).parseConfig(text, path, "edit", version),
   };
   return parsers[kind]();
 }

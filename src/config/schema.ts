@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { LEASE_DEFAULTS } from "../core/model/agents/lease.js";
 import { TLS_DIRECTORY } from "../io/tls/credentials.js";
-import { byName, named, oneOrMore, section } from "../schema/combine.js";
+import { byName, named, oneOrMore, section, shortOr } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault, optional, profileDefault } from "../schema/describe.js";
 import {
@@ -34,7 +34,7 @@ export const rootSchema = z.strictObject({
   cluster: describe(id, "The cluster's name. Witnesses and data directories of another cluster are refused."),
   version: describe(
     integer(1, Number.MAX_SAFE_INTEGER),
-    "In a cluster configured from files, increase it with every edit. Otherwise leave it as `config show` prints it: `config apply` numbers versions itself.",
+    "1 in a new cluster. Later, leave it as `config show` prints it: `config apply` numbers versions itself.",
   ),
   witnesses: describe(
     section(() => witnessesSchema),
@@ -63,7 +63,8 @@ export const rootSchema = z.strictObject({
   ),
   tls: describe(
     section(() => tlsSchema),
-    "[Certificates and logins](operate/access.md); `{}` uses the defaults. Without it, anyone who can reach a port has full access.",
+    "[Certificates and logins](operate/access.md). With `off`, anyone who can reach a port has full access.",
+    { defaultText: "`{}`, or `off` if every address of the witnesses is loopback" },
   ),
   notify: describe(
     section(() => notifySchema),
@@ -98,7 +99,7 @@ export const witnessesSchema = named(
 );
 
 /** The keys of `tls` that the file of an agent has too. */
-export const machineTlsSchema = z.strictObject({
+const machineTlsSchema = z.strictObject({
   mode: describe(
     word(["require", "prefer"]).default("require"),
     "`prefer` also accepts connections without TLS or a login.",
@@ -113,13 +114,19 @@ export const machineTlsSchema = z.strictObject({
   ),
 });
 
-export const tlsSchema = z.strictObject({
-  ...machineTlsSchema.shape,
-  metrics: describe(
-    word(["login", "open"]).default("login"),
-    "With `open`, `/metrics` needs neither a login nor TLS.",
-  ),
-});
+export const agentTlsSchema = shortOr(word(["off"]), machineTlsSchema, "{}");
+
+export const tlsSchema = shortOr(
+  word(["off"]),
+  z.strictObject({
+    ...machineTlsSchema.shape,
+    metrics: describe(
+      word(["login", "open"]).default("login"),
+      "With `open`, `/metrics` needs neither a login nor TLS.",
+    ),
+  }),
+  "{}",
+);
 
 export const sitesSchema = oneOrMore(siteName);
 

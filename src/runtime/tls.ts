@@ -6,7 +6,7 @@ import { allAgents } from "../core/model/agents/lease.js";
 import type { ClusterConfig } from "../core/model/config.js";
 import type { Log } from "../io/log/log.js";
 import { refusalOfIdentity, type TlsEndpoint } from "../io/tls/certificate-policy.js";
-import { TLS_DIRECTORY } from "../io/tls/credentials.js";
+import { usualTls } from "../io/tls/credentials.js";
 import { TlsFiles, type TlsFilesOptions } from "../io/tls/files.js";
 import type { Logins } from "../io/tls/logins.js";
 import { DAY_MS, EXPIRY_DAYS, type Identity } from "../io/tls/verify.js";
@@ -26,7 +26,7 @@ export async function openAgentTls(
   { tls, agent }: AgentConfig,
   log: TlsFilesOptions["log"],
 ): Promise<TlsEndpoint> {
-  const { mode = "prefer", directory = TLS_DIRECTORY, expired = "accept" } = tls ?? {};
+  const { mode, directory, expired } = tls ?? usualTls("prefer");
   const files = new TlsFiles({ directory, kind: "agent", id: agent, isOptional: mode === "prefer", log });
   await files.read();
   return { mode, expired, files, access: () => NO_ACCESS };

@@ -35,7 +35,6 @@ export const ADVICE_CODES = {
   false_alarm_extreme: "a silent target is marked down too early or too late",
   tls_unverified: "the probe accepts any certificate",
   slow_pattern: "on a long page the pattern takes too long, and the probe does not count",
-  unfenced: "nothing keeps the old primary from serving",
   nothing_moves: "a switch moves no traffic",
   single_site_group: "there is no site to switch to",
   ttl_over_failover: "caches hold the old answer for longer than a failover takes",

@@ -72,12 +72,15 @@ export function findingAt(
   return { code, path, message, remedy, value };
 }
 
-/** Why a file is read: to validate it, or to start a process, which tolerates what used to be accepted. */
-export type ConfigUse = "check" | "start";
+/**
+ * Why a text is read: to validate it; to start a process, which tolerates what used to be accepted; or as a command's
+ * edit of the stored text, which may only go on lacking a key.
+ */
+export type ConfigUse = "check" | "start" | "edit";
 
 /** False: it is a warning. */
-export function isError({ wasAccepted }: Finding, use: ConfigUse): boolean {
-  return use === "check" || wasAccepted !== true;
+export function isError({ code, wasAccepted }: Finding, use: ConfigUse): boolean {
+  return wasAccepted !== true || use === "check" || (use === "edit" && code !== "missing");
 }
 
 /** One thing that is wrong, at a place in a file. `line` and `column` are 1-based; 0: the file as a whole. */

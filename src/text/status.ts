@@ -25,7 +25,7 @@ import { renderSummary, someNames } from "./summary.js";
 import { indent } from "./table.js";
 import { type Paint, PLAIN, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
-import { clusterWarnings, groupWarnings } from "./warnings.js";
+import { clusterWarnings, groupWarnings, unstatedFenceLines } from "./warnings.js";
 import { plural, span } from "./words.js";
 
 /** Maximum number of lines for groups that have problems and are not shown in full. */
@@ -97,8 +97,8 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
     "",
     headline(status, paint),
     ...tlsLines(status.tls, paint),
-    ...[...clusterWarnings(status), ...runtimeWarnings(status.runtimes)].map((warning) =>
-      paint.yellow(`! ${warning}`),
+    ...[...unstatedFenceLines(status), ...clusterWarnings(status), ...runtimeWarnings(status.runtimes)].map(
+      (warning) => paint.yellow(`! ${warning}`),
     ),
   ];
 }

@@ -2,6 +2,7 @@
  * What is wrong according to a status report, and what to do about it: whole cluster first, then each group. Pure.
  */
 
+import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { GapSeries } from "../core/model/agents/gap.js";
 import { type Condition, type ConditionCode, findCondition } from "../core/model/status/condition.js";
@@ -56,9 +57,7 @@ export function clusterWarnings(status: StatusReport): string[] {
   } else if (status.configVersion === null) {
     warnings.push("no configuration is replicated yet: the first leader will replicate it");
   } else if (status.configDiffers) {
-    warnings.push(
-      `the configuration file of ${witness} differs from version ${status.configVersion}, which the cluster uses. Copy the right file to all witnesses, with a higher "version" if it is new, and restart them one by one. After a change of members, list the witnesses in it as \`pointsman members\` shows them`,
-    );
+    warnings.push(editedFileWarning(witness));
   }
   if (status.loneFile !== undefined) warnings.push(loneFileWarning(witness, status.loneFile));
   for (const { site, by, reason, sinceWallMs } of status.maintenance ?? []) {
@@ -94,6 +93,19 @@ export function clusterWarnings(status: StatusReport): string[] {
       );
   }
   return [...warnings, ...tlsWarnings(status.tls)];
+}
+
+export function editedFileWarning(witness: string): string {
+  return `the configuration file of ${witness} has been edited, which changes nothing: put it in force with \`pointsman config apply FILE\`, or replace it with the output of \`pointsman config show\``;
+}
+
+/** Not among the warnings, so that an upgrade does not set off everybody's `status --check`. */
+export function unstatedFenceLines({ unstatedFences = [] }: StatusReport): string[] {
+  const [first] = unstatedFences;
+  if (first === undefined) return [];
+  return [
+    `no \`fence\` is configured for ${shortened(unstatedFences, 5)}, so a site that is cut off keeps serving. Add agents with \`pointsman invite agent ${first} --site SITE\`, or, if the service stores nothing, write \`fence: none\` with \`pointsman config apply\``,
+  ];
 }
 
 export function loneFileWarning(witness: string, path: string): string {

@@ -10,6 +10,7 @@ import { join, resolve } from "node:path";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfCluster } from "../config/commands.js";
 import { witnessCost } from "../config/cost.js";
+import { withTlsInForce } from "../config/inherit.js";
 import { loadInChild, parseInChild } from "../config/load-in-child.js";
 import type { LocalConfig } from "../config/local-file.js";
 import { readConfigText } from "../config/read-file.js";
@@ -28,7 +29,6 @@ import { protectSecretsOf } from "../io/secrets/protect.js";
 import { TlsFiles } from "../io/tls/files.js";
 import { Logins } from "../io/tls/logins.js";
 import { People } from "../io/tls/people.js";
-import { modeWarning } from "../io/tls/warnings.js";
 import { createProber } from "../kinds/checks/prober.js";
 import { loadRouteDrivers } from "../kinds/routes/drivers.js";
 import { ANY_SITE } from "../protocol/transport/agent-inbound.js";
@@ -43,9 +43,10 @@ import { mergeWarnings } from "../schema/merge-warnings.js";
 import { type ConfigProblem, formatPath, formatProblem } from "../schema/problem.js";
 import { leaderMembersOf, refuseForwarded } from "./admin/pipeline.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
-import { LoneFile } from "./config/lone-file.js";
+import { newFileRefusal } from "./config/new-file.js";
+import { type OwnConfig, OwnFile } from "./config/own-file.js";
 import { listeningOf } from "./config/own-settings.js";
-import { storedConfig } from "./config/stored.js";
+import { storedConfig, storedState } from "./config/stored.js";
 import { acceptConfigChanges } from "./config/wiring.js";
 import { watchCredentials } from "./credential-warnings.js";
 import { logEvent } from "./event-log.js";
@@ -84,7 +85,7 @@ interface Loaded {
   readonly localFile: LocalFile;
   readonly local: LocalConfig;
   /** The configuration file, or null if none was given. */
-  readonly own: (Pick<Settings, "config" | "hash"> & { readonly text: string; readonly path: string }) | null;
+  readonly own: OwnConfig | null;
   /** The agent that lives in this process, or null. */
   readonly agent: AgentConfig | null;
 }
@@ -191,7 +192,7 @@ async function loadOwn(configFile: string, witness: string, log: Log): Promise<L
     );
     return null;
   }
-  return { config: cluster.config, hash: cluster.hash, text, path: configFile };
+  return { ...cluster, text, path: configFile };
 }
 
 /**
@@ -200,21 +201,22 @@ async function loadOwn(configFile: string, witness: string, log: Log): Promise<L
  */
 async function settingsAtStart(
   { identity, own, local }: Loaded,
-  restored: StartupState,
+  state: State,
+  diskId: string,
   log: Log,
 ): Promise<Settings | null> {
-  const kept = storedConfig(restored, identity.witness, own?.config ?? null);
+  const kept = storedConfig(state, { ...identity, diskId }, own?.config ?? null);
   if (kept === null && own === null)
     log.error(
       { code: "local_file" },
       "the data directory has no configuration with this witness yet: give --config for this start",
     );
-  if (kept === null) return own && settingsOf(own, identity.witness, local, log);
-  if (own !== null && own.hash !== kept.hash)
-    log.info(
-      {},
-      `the cluster keeps the configuration: version ${kept.config.version} is used instead of the file`,
-    );
+  if (kept === null) {
+    const settings = own && (await settingsOf(own, identity.witness, local, log));
+    const refusal = own && state.config === null ? newFileRefusal(own, settings?.self ?? null) : null;
+    if (refusal !== null) log.error({ code: "missing" }, refusal);
+    return refusal === null ? settings : null;
+  }
   const settings = await settingsOf(kept, identity.witness, local, log);
   if (settings === null) return null;
   const servers = ["metrics", "dashboard"] as const;
@@ -252,17 +254,21 @@ async function run(
   log: Log,
   closers: Closer[],
 ): Promise<number> {
-  const { identity, own, agent } = loaded;
+  const { identity, agent } = loaded;
   // A witness without an agent keeps none of its code in memory.
   const keepAgent = agent && (await import("../agent/main.js")).keepAgent;
   const { storage, restored } = await openStorage({ directory: dataDir, identity });
   closers.push(() => storage.close());
   logRepairs(restored, log);
   logProxies(log);
-  const settings = await settingsAtStart(loaded, restored, log);
+  const stored = storedState(restored);
+  const own =
+    loaded.own && stored.config
+      ? { ...loaded.own, ...withTlsInForce(loaded.own, stored.config) }
+      : loaded.own;
+  const settings = await settingsAtStart({ ...loaded, own }, stored, restored.diskId, log);
   if (settings === null) return EXIT_CONFIG;
   const { config, hash, self, files } = settings;
-  if (restored.hardState.term === 0) logMissingTls(config, log);
 
   // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.
   const incarnation = randomInt(2 ** 47);
@@ -336,14 +342,21 @@ async function run(
   announceFailures(runtime, actuator);
   const preflight = switchoverPreflightOf(self.id, runtime, actuator);
   const leaderMembers = leaderMembersOf(runtime, transport);
-  const rules = new LocalRules(loaded.localFile, loaded.local, own?.config ?? null, restoredState, log);
-  const loneFile = own && new LoneFile(self.id, own, log);
+  const ownFile = own && new OwnFile(self.id, own, dataDir, log);
+  const rules = new LocalRules(
+    loaded.localFile,
+    loaded.local,
+    own?.config ?? null,
+    restoredState,
+    log,
+    ownFile,
+  );
   const { onMessage: onConfigMessage, ...configApi } = acceptConfigChanges(
-    { self: self.id, own, started: { config, self }, rules, loneFile, runtime, drivers },
+    { self: self.id, own, started: { config, self }, rules, ownFile, runtime, drivers },
     closers,
   );
   const logins = new Logins(tls ?? null, log, await People.open(join(dataDir, "people.json")));
-  const parts = { witness, runtime, drivers, preflight, leaderMembers, logins, loneFile, monoMs };
+  const parts = { witness, runtime, drivers, preflight, leaderMembers, logins, ownFile, monoMs };
   await startServers({ ...settings, ...parts, ...configApi, dataDir, localActions }, closers);
 
   runtime.post(restoredInput(restored));
@@ -420,15 +433,6 @@ function restoredInput(restored: StartupState): Input {
     disk,
     recovering,
   };
-}
-
-/**
- * Nobody should start a cluster without TLS by accident. The error is not fatal, so that setup scripts keep working.
- */
-function logMissingTls(config: ClusterConfig, log: Log): void {
-  const open = modeWarning(config);
-  if (open?.code === "no_tls")
-    log.error({ code: open.code }, `this witness is new, and ${open.message}. ${open.remedy}`);
 }
 
 function logRepairs({ notices, recovering }: StartupState, log: Log): void {

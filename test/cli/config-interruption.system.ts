@@ -33,8 +33,6 @@ test("renaming a group that serves at its second site needs --allow-interruption
 
   const told = /INTERRUPTS {2}store: gets its first primary at a, without fencing b, which serves now/;
   assert.match(await ask(0, "config", "diff", next), told);
-  assert.match(await ask(0, "config", "apply", next, "--dry-run"), told);
-  await ask(0, "config", "adopt");
   assert.match(await ask(1, "config", "apply", next, "--dry-run", "--json"), /"interrupts": ?true/);
   assert.match(await ask(1, "config", "apply", next, "--yes", "--despite-trial"), /add --allow-interruption/);
   await assert.rejects(client.applyConfig({ document: renamed }), { code: "config_conflict" });

@@ -123,7 +123,7 @@ test("a copy from before a command's change is warned of, and applied all the sa
     assert.equal(exit, 0, stdout + stderr);
     return stderr;
   };
-  await until("it stores its configuration", () => client.adoptConfig());
+  await until("it stores its configuration", async () => (await client.getConfig()).source === "cluster");
   const [next, text] = [`${file}.next`, await readFile(file, "utf8")];
   const apply = async (timeout: string, ...words: string[]): Promise<string> => {
     await writeFile(next, text.replace("timeout: 10s", `timeout: ${timeout}`));

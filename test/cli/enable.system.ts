@@ -32,8 +32,6 @@ test("enable shows what will change, and no hook runs before that is confirmed",
     async () => JSON.parse(await ask(0, "status", "--json")).groups[0].readiness.to === "b",
   );
 
-  assert.match(await ask(1, "enable", "shop", "--yes"), /config adopt/);
-  await ask(0, "config", "adopt");
   assert.match(await ask(1, "enable", "shob", "--yes"), /shop/);
   assert.match(await ask(2, "enable", "shop"), /add --yes/);
   assert.match(await ask(1, "drill", "shop"), /pointsman enable shop/);
@@ -46,14 +44,25 @@ test("enable shows what will change, and no hook runs before that is confirmed",
     /a is assumed to serve/,
   ])
     assert.match(shown, line);
+  assert.match(await ask(1, "enable", "shop", "--yes"), /one witness.*notify add.*--despite-warnings/s);
   assert.ok(!existsSync(promoted));
 
-  assert.match(await ask(0, "enable", "shop", "--yes"), /site a is primary\. Automatic failover is on/);
+  assert.match(
+    await ask(0, "enable", "shop", "--yes", "--despite-warnings"),
+    /site a is primary\. Automatic failover is on/,
+  );
   assert.ok(existsSync(promoted));
   const again = JSON.parse(await ask(0, "enable", "shop", "--yes", "--json"));
   assert.deepEqual(again, { group: "shop", mode: "automatic", changed: false, trial: null, primary: "a" });
   assert.match(await ask(0, "enable", "shop", "--approve", "--yes"), /Failovers wait for your approval/);
-  assert.match(await ask(1, "config", "rollback", "1", "--yes"), /never had a primary/);
+
+  // The founding file, as it is kept in git, neither undoes `enable` nor is called outdated.
+  await writeFile(file, text.replace("stability: 0s", "stability: 1s"));
+  const applied = await ask(0, "config", "apply", file, "--yes");
+  assert.doesNotMatch(applied, /mode|older than/);
+  const { mode, stability } = parse(await ask(0, "config", "show")).groups.shop;
+  assert.deepEqual([mode, stability], ["approve", "1s"]);
+  assert.equal(JSON.parse(await ask(0, "status", "--json")).groups[0].group.mode, "approve");
 });
 
 test("enable refuses a group whose leave was interrupted, and says how to finish that", async () => {
@@ -62,7 +71,7 @@ test("enable refuses a group whose leave was interrupted, and says how to finish
   startWitness(file, data);
   const socket = join(data, "admin.sock");
   const ask = (...words: string[]) => run([...words, "-a", socket, "--timeout", "1m"]);
-  await until("the cluster stores its configuration", async () => (await ask("config", "adopt")).exit === 0);
+  await until("the cluster stores its configuration", async () => (await ask("config", "show")).exit === 0);
   const client = new AdminClient({ address: socket, timeoutMs: 60_000 });
   await client.leave({ groups: [{ group: "shop", epoch: epoch(0) }], off: [], by: "test" });
 
@@ -84,12 +93,17 @@ test("enable removes the guided probe that a witness cannot reach, and keeps the
     await writeFile(file, text);
     startWitness(file, data);
     const ask = (...words: string[]) => run([...words, "-a", join(data, "admin.sock"), "--timeout", "1m"]);
-    await until(
-      "the cluster stores its configuration",
-      async () => (await ask("config", "adopt")).exit === 0,
-    );
+    await until("the cluster stores its configuration", async () => (await ask("config", "show")).exit === 0);
 
-    const { stderr } = await ask("enable", "shop", "--yes", "--despite-trial", "--wait", "1s");
+    const { stderr } = await ask(
+      "enable",
+      "shop",
+      "--yes",
+      "--despite-trial",
+      "--despite-warnings",
+      "--wait",
+      "1s",
+    );
     assert.equal(/cannot reach the address of shop/.test(stderr), !isKept, stderr);
     const { mode, verify: left } = parse((await ask("config", "show")).stdout).groups.shop;
     assert.equal(mode, "automatic", stderr);

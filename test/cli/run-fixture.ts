@@ -49,6 +49,7 @@ probes: { interval: 250ms, timeout: 10s }
 groups:
   shop:
     mode: hold
+    fence: none
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:${target}" } } }
       b: { targets: { web: { tcp: "127.0.0.1:${target}" } } }

@@ -26,6 +26,7 @@ it("moves to no site that fails its check for promotion, until it passes or a pe
     file,
     `${head}groups:
   shop:
+    fence: none
     stability: 0s
     holdDown: 0s
     sites:

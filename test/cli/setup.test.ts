@@ -123,7 +123,7 @@ test("`config check` validates the mode and, with --witness, the files", async (
       .filter((code) => /tls|certificate|expired/.test(code));
   };
   const own = `tls: { directory: ${at("pointsman-tls/w-a")} }`;
-  assert.deepEqual(await codes(""), ["no_tls"]);
+  assert.deepEqual([await codes(""), await codes("tls: off")], [[], ["no_tls"]]);
   assert.deepEqual(await codes("tls: { mode: prefer, expired: refuse }"), ["tls_prefer", "expired_refused"]);
   assert.deepEqual(await codes(own, "w-a"), []);
   assert.deepEqual(await codes(own, "w-b"), ["tls_files"]);

@@ -28,7 +28,6 @@ for (const [place, document, settings] of [
       }),
       try: change,
       apply: change,
-      adopt: change,
     });
     const options = ["--address", port, "--timeout", "60s"];
     const shown = await run(["config", "show", "41", ...options]);

@@ -4,7 +4,6 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { AdminClient } from "../../src/index.js";
 import { ENUM_NAMES } from "../../src/protocol/admin/open-sets.js";
-import { configAdoption } from "../../src/protocol/admin/wire-config.js";
 import { startNewerWitness } from "./newer-witness.js";
 
 const ROOT = new URL("../../../", import.meta.url);
@@ -22,8 +21,7 @@ test("no answer uses a strict codec", () => {
       (file) =>
         read(`src/protocol/admin/${file}`).match(/\b(oneOf|choice|union)[(<][^)]*|\brefusalCode\b/g) ?? [],
     );
-  // The request of AdoptConfig.
-  assert.deepEqual(strict, ['oneOf(SOURCES, "CONFIG_SOURCE"']);
+  assert.deepEqual(strict, []);
 });
 
 test("AdminClient passes an unknown role and code through", async (t) => {
@@ -31,8 +29,4 @@ test("AdminClient passes an unknown role and code through", async (t) => {
   const client = new AdminClient({ address: port, identity: "none", timeoutMs: 60_000 });
   assert.equal((await client.listAccess()).tokens[0]?.role, "future_role");
   await assert.rejects(client.members(), { code: "future_code", kind: "unknown" });
-});
-
-test("a request with an unknown enum value is refused", () => {
-  assert.throws(() => configAdoption.decode({ source: 99, by: "ann" }), /source is 99/);
 });

@@ -12,7 +12,7 @@ import { ADVICE_CODES, type AdviceCode } from "../../src/schema/advice-codes.js"
 import { formatPath } from "../../src/schema/problem.js";
 import { accept, changed, GOOD } from "./fixture.js";
 
-const QUIET: readonly AdviceCode[] = ["unfenced", "no_tls"];
+const QUIET: readonly AdviceCode[] = ["no_tls"];
 const route = "    route:";
 const web = 'http: "http://10.1.0.10/health"';
 
@@ -286,15 +286,15 @@ describe("config check warns of", () => {
   }
 
   test("nothing for one carrier, a chosen `fence: none`, or few witnesses that only observe", () => {
-    const plain = `${GOOD.replace(/, 10\.9\.\d\.5:7400/g, "")}    fence: none\ntls: {}\n`;
+    const plain = `${GOOD.replace(/, 10\.9\.\d\.5:7400/g, "")}tls: {}\n`;
     assert.deepEqual(accept(plain).warnings, []);
     const alone = plain.replace(/ {2}w-[bc].*\n/g, "").replace(route, `    mode: observe\n${route}`);
     assert.deepEqual(accept(alone.replace("- embedded: gtm.example.com", "")).warnings, []);
   });
 
-  test("an unfenced group, the lack of TLS, and of nothing else in a sound document", () => {
+  test("the lack of TLS, and of nothing else in a sound document", () => {
     assert.deepEqual(
-      accept(GOOD)
+      accept(`${GOOD}tls: off\n`)
         .warnings.map((warning) => warning.code)
         .sort(),
       [...QUIET].sort(),
@@ -320,7 +320,7 @@ describe("config check warns of", () => {
   });
 
   test("a group of one site, and one in which nothing moves", () => {
-    const text = `${GOOD}  lone:\n    sites: { a: { targets: { x: { tcp: h:1 } } } }\n`;
+    const text = `${GOOD}  lone: { fence: none, sites: { a: { targets: { x: { tcp: h:1 } } } } }\n`;
     const codes = accept(text)
       .warnings.filter(({ path }) => path[1] === "lone")
       .map(({ code }) => code);

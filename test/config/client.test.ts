@@ -17,6 +17,7 @@ sites: [a, b]
 probes: { interval: 100ms, timeout: 50ms }
 groups:
   shop:
+    fence: none
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:81" } } }
       b: { targets: { web: { tcp: "127.0.0.1:82" } } }

@@ -38,6 +38,6 @@ test("every example of a route is accepted", () => {
       : isZone
         ? /^$/
         : /^ {8}records:\n(?: {10}.*\n)+/gm;
-    accept(GOOD.replace(/ {4}route:[\s\S]*$/, example).replace(unwanted, ""));
+    accept(GOOD.replace(/ {4}route:[\s\S]*(?= {4}fence:)/, example).replace(unwanted, ""));
   }
 });

@@ -7,7 +7,9 @@ import type { ClusterConfig, TargetConfig } from "../../src/core/model/config.js
 import type { Advice } from "../../src/schema/advice-codes.js";
 import type { ConfigProblem } from "../../src/schema/problem.js";
 
-/** Right, with the warnings `unfenced` and `no_tls`. The lines are counted by tests. */
+const NO_FENCE = "    fence: none\n";
+
+/** Right, and without warnings. The lines are counted by tests. */
 export const GOOD = `cluster: acme
 version: 1
 witnesses:
@@ -45,14 +47,22 @@ groups:
           server: 10.0.0.53
           key: { name: pointsman., secretFile: /etc/pointsman/tsig.key }
       - embedded: gtm.example.com
-`;
+${NO_FENCE}`;
+
+/** Moves `fence` behind the lines that a test has appended to the group, or drops it for the test's own. */
+export function withOneFence(text: string): string {
+  if (!text.includes(`gtm.example.com\n${NO_FENCE}`)) return text;
+  const bare = text.replace(NO_FENCE, "");
+  return /^ {4}fence:/m.test(bare) ? bare : text.replace(/( {4}fence: none\n)((?: {4}.*\n)*)/, "$2$1");
+}
 
 /** The document with pieces of text replaced; each piece must be there. */
 export function changed(...changes: readonly (readonly [string, string])[]): string {
-  return changes.reduce((text, [from, to]) => {
+  const result = changes.reduce((text, [from, to]) => {
     assert.ok(text.includes(from), `the fixture does not hold ${from}`);
     return text.replace(from, to);
   }, GOOD);
+  return withOneFence(result);
 }
 
 /** The configuration of a document that must be right. */
@@ -61,7 +71,7 @@ export function accept(text: string): {
   hash: string;
   warnings: readonly (ConfigWarning & Advice)[];
 } {
-  const result = parseConfig(text, "test.yaml");
+  const result = parseConfig(withOneFence(text), "test.yaml");
   assert.ok(result.kind === "accepted", JSON.stringify(result, null, 2));
   // What a check refuses is a warning at a start alone.
   return { ...result, warnings: result.warnings as readonly (ConfigWarning & Advice)[] };
@@ -79,7 +89,7 @@ export function targetOf(check: string): TargetConfig {
 
 /** The errors of a document that must be wrong. */
 export function refuse(text: string): readonly ConfigProblem[] {
-  const result = parseConfig(text, "test.yaml");
+  const result = parseConfig(withOneFence(text), "test.yaml");
   assert.ok(result.kind === "refused", "the document was accepted");
   return result.errors;
 }

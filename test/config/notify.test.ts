@@ -13,6 +13,7 @@ witnesses: { w-a: { peer: "127.0.0.1:7400", admin: "127.0.0.1:7401" } }
 sites: [a, b]
 groups:
   shop:
+    fence: none
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:81" } } }
       b: { targets: { web: { tcp: "127.0.0.1:82" } } }

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { parseConfig } from "../../src/config/config.js";
 import { formatProblem } from "../../src/schema/problem.js";
-import { changed, GOOD, refuse, withStrayKeys } from "./fixture.js";
+import { changed, GOOD, refuse, withOneFence, withStrayKeys } from "./fixture.js";
 
 /** What is changed, and the one error that must come of it. */
 interface Case {
@@ -243,7 +243,7 @@ const cases: Case[] = [
     text: `${GOOD}  shop:\n    sites: {}\n`,
     code: "duplicate_key",
     path: "",
-    line: 38,
+    line: 39,
   },
   {
     name: "an address used twice",
@@ -693,7 +693,7 @@ const cases: Case[] = [
     line: 2,
   },
   { name: "a tag", text: changed(["version: 1", "version: !js 1"]), code: "syntax", path: "", line: 2 },
-  { name: "two documents", text: `${GOOD}---\nx: 1\n`, code: "syntax", path: "", line: 38 },
+  { name: "two documents", text: `${GOOD}---\nx: 1\n`, code: "syntax", path: "", line: 39 },
 ];
 
 describe("a wrong document", () => {
@@ -798,7 +798,7 @@ describe("a wrong document", () => {
     test(`${name}: the check refuses it, and a witness starts with a warning`, () => {
       const errors = refuse(text);
       assert.match(errors.map(formatProblem).join("\n"), expected);
-      const started = parseConfig(text, "test.yaml", "start");
+      const started = parseConfig(withOneFence(text), "test.yaml", "start");
       assert.ok(started.kind === "accepted", JSON.stringify(started));
       const warning = started.warnings.find(({ message }) => expected.test(message));
       assert.equal(warning?.line, errors[0]?.line);

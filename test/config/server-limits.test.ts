@@ -13,7 +13,7 @@ const withRoutes = (...routes: string[]): string => GOOD + routes.map((one) => `
 const limitsOf = (text: string): Record<string, number> =>
   Object.fromEntries(serverLimitsOf(groupOf(text)).map(({ server, limit }) => [server, limit]));
 const versionOf = (text: string): number =>
-  THIS_RELEASE.versionOf({ kind: "configure", config: accept(text).config, hash: "" });
+  THIS_RELEASE.versionOf({ kind: "configure", config: accept(`${text}tls: off\n`).config, hash: "" });
 
 test("a document without the keys stays readable for older releases, and one with them waits", () => {
   assert.equal(versionOf(GOOD), 0);

@@ -10,7 +10,7 @@ import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
 import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
-import { accept, changed, GOOD, refuse } from "./fixture.js";
+import { accept, changed, GOOD, refuse, withOneFence } from "./fixture.js";
 
 const NBSP = "\u00a0";
 const URL_A = '"http://10.1.0.10/health"';
@@ -79,8 +79,8 @@ describe("another spelling gives the same configuration", () => {
     ],
     [
       "one route",
-      GOOD.replace(/route:[\s\S]*/, "route: { webhook: https://h/ }"),
-      GOOD.replace(/route:[\s\S]*/, "route: [{ webhook: https://h/ }]"),
+      GOOD.replace(/route:[\s\S]*(?=\n {4}fence:)/, "route: { webhook: https://h/ }"),
+      GOOD.replace(/route:[\s\S]*(?=\n {4}fence:)/, "route: [{ webhook: https://h/ }]"),
     ],
   ];
   for (const [name, typed, usual] of rows)
@@ -125,7 +125,7 @@ describe("a mistake is reported once, at its line, with its cause", () => {
     [changed(["profile: wan", "profile:wan"]), 8, /space after the colon/],
     [changed(["      b:", "      1:"]), 25, /Names begin with a letter/],
     [withBody('matches: "\\d+ ok"'), 20, /Use single quotes/],
-    [`${GOOD}holdDown: 2m\n`, 38, /belongs: groups\.NAME\.holdDown/],
+    [`${GOOD}holdDown: 2m\n`, 39, /belongs: groups\.NAME\.holdDown/],
     [inGroup("promote: { exec: [curl, -H, X-Site: b] }"), 38, /item 3 has a colon.*in quotes/],
     [inGroup("promote: { exec: [psql, -p, 5432] }"), 38, /item 3 is read as a number.*in quotes/],
     [withAdmin("10.2.0.05:7401"), 5, /leading zero.*Write 10\.2\.0\.5:7401/],
@@ -186,7 +186,7 @@ describe("what was taken in silence for something else: a check refuses it, a st
         [line],
       );
       assert.match(errors.map(formatProblem).join(), says);
-      const started = parseConfig(text, "test.yaml", "start");
+      const started = parseConfig(withOneFence(text), "test.yaml", "start");
       assert.ok(started.kind === "accepted", JSON.stringify(started));
       assert.ok(JSON.stringify(started.config).includes(kept));
       assert.equal(started.warnings.find(({ message }) => message === errors[0]?.message)?.line, line);
@@ -238,7 +238,7 @@ test("a secret that is given as the file, as a key or as any value is not shown"
 
 test("wildcards, and types that only some sites have, wait for log version 5", () => {
   const needs = (text: string): number =>
-    THIS_RELEASE.versionOf({ kind: "configure", config: accept(text).config } as Parameters<
+    THIS_RELEASE.versionOf({ kind: "configure", config: accept(`${text}tls: off\n`).config } as Parameters<
       typeof THIS_RELEASE.versionOf
     >[0]);
   const noIpv6 = changed([', AAAA: "2001:db8::11"', ""]);

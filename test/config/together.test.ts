@@ -13,7 +13,7 @@ const site = (host: string) => ({ targets: { web: { tcp: `${host}:80` } } });
 const SITES = { a: site("10.1.0.10"), b: site("10.2.0.10") };
 
 function documentWith(groups: Readonly<Record<string, object>>): string {
-  const all = Object.entries(groups).map(([id, group]) => [id, { sites: SITES, ...group }]);
+  const all = Object.entries(groups).map(([id, group]) => [id, { sites: SITES, fence: "none", ...group }]);
   return (
     GOOD.slice(0, GOOD.indexOf("groups:")) +
     stringify({ groups: Object.fromEntries(all) }, { aliasDuplicateObjects: false })

@@ -385,7 +385,7 @@ function startAgent(lab: Lab, cluster: Cluster, site: Site, holdings: ReturnType
   const data = lab.path(`data-${site}`);
   writeFileSync(
     file,
-    stringify({ cluster: "e2e", site, data, witnesses, groups: Object.fromEntries(groups) }),
+    stringify({ cluster: "e2e", site, data, witnesses, tls: "off", groups: Object.fromEntries(groups) }),
   );
   mkdirSync(lab.path(`bin-${site}`));
   for (const tool of ["ip", "ss", "nft", "arping", "ndptool", "ping"]) lab.install(site, tool);

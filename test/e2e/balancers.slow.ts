@@ -62,6 +62,7 @@ async function play(t: TestContext, lab: NetLab, productIn: (cluster: Cluster) =
         site: "edge",
         data,
         witnesses,
+        tls: "off",
         balancers: { [GROUP]: product.section },
       }),
     );

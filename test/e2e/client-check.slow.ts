@@ -35,6 +35,7 @@ test("what clients see is measured, reported, and reported without a leader", as
     records: { [`www.${ZONE}`]: { A } },
   });
   const shop = {
+    fence: "none",
     sites: { a: site("a", "192.0.2.1"), b: site("b", "192.0.2.2") },
     client: { http: `${url}/shop`, interval: "200ms" },
     promote: { exec: ["/bin/sh", "-c", PROMOTE, directory] },

@@ -73,13 +73,10 @@ test("the configuration is changed while the cluster runs", {
     const adoptRecords = (document: Document): void => document.setIn([...SHOP, "adoptRecords"], true);
     const localFile = join(cluster.directory, "pointsman-local.yaml");
 
-    await act(t, "only the local socket takes a change, and only after config adopt", async () => {
-      const overTcp = await command(["config", "adopt", "--address", cluster.place("w-a").admin]);
-      ends(overTcp, 1, /not_allowed/, /local socket/);
-      await until("a change is refused", async () =>
-        /config_in_files/.test((await attempt(adoptRecords)).stderr),
-      );
-      await until("it is adopted", async () => (await config(cluster, ["adopt"])).exit === 0);
+    await act(t, "only the local socket takes a change", async () => {
+      await until("it has a configuration", async () => (await config(cluster, ["show"])).exit === 0);
+      const words = ["config", "apply", cluster.configFile, "--yes", "--address", cluster.place("w-a").admin];
+      ends(await command(words), 1, /not_allowed/, /local socket/);
     });
 
     await act(t, "a record that stood there before is adopted", async () => {
@@ -226,17 +223,26 @@ test("the configuration is changed while the cluster runs", {
       assert.equal(dig(NAME, "A"), `10 ${ADDRESS.b}`);
     });
 
-    await act(t, "back to files, with what config show prints", async () => {
-      const shown = await config(cluster, ["show"]);
-      assert.match(shown.stdout, /^version: 6$/m);
-      ends(await config(cluster, ["adopt", "--back"]), 0);
-      await writeFile(cluster.configFile, shown.stdout);
-      await cluster.stop("w-a");
-      await cluster.startWitness("w-a");
-      await until("w-a's file is the configuration in force", async () => {
-        const { configVersion, configDiffers } = await cluster.status("w-a");
-        return configVersion === 6 && !configDiffers && (await cluster.status("w-b")).configDiffers;
-      });
-    });
+    await act(
+      t,
+      "a file that is only older causes no warning, and an edited one changes nothing",
+      async () => {
+        assert.equal((await cluster.status("w-b")).configDiffers, false);
+        const shown = await config(cluster, ["show"]);
+        assert.match(shown.stdout, /^version: 6$/m);
+        await writeFile(
+          cluster.configFile,
+          shown.stdout.replace("version: 6", "version: 7").replace("viewTimeout: 8s", "viewTimeout: 9s"),
+        );
+        await cluster.stop("w-a");
+        await cluster.startWitness("w-a");
+        await cluster.lead("w-a");
+        await until(
+          "w-a says that its file was edited",
+          async () => (await cluster.status("w-a")).configDiffers,
+        );
+        assert.equal((await cluster.status("w-a")).configVersion, 6);
+      },
+    );
   });
 });

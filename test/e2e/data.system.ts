@@ -42,7 +42,6 @@ test("Redis fails over, and a change to `loss: none` is refused with its reason"
   const file = host.outside("/etc/pointsman/next.yaml");
   const text = readFileSync(host.outside("/etc/pointsman/pointsman.yaml"), "utf8");
   writeFileSync(file, text.replace("1MB", "none"));
-  await scene.pointsman("config", "adopt");
   const { exit, stdout, stderr } = await scene.on.command("c", ["config", "apply", file, "--yes"]);
   assert.notEqual(exit, 0);
   assert.match(

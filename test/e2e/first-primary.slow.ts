@@ -91,7 +91,6 @@ test(
     };
     const approving = join(cluster.directory, "approve.yaml");
     writeFileSync(approving, readFileSync(cluster.configFile, "utf8").replace("mode: hold", "mode: approve"));
-    await pointsman(0, "config", "adopt");
     await pointsman(0, "config", "apply", approving, "--yes");
     await pointsman(0, "switchover", GROUP, "--to", "a", "--wait");
     await pointsman(0, "resume", GROUP);

@@ -108,7 +108,11 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
         const rows = `row=2; until [ -e /tmp/enough ]; do row=$((row + 1)); echo "${insert}"; sleep 0.02; done`;
         const writer = c.type(`{ ${rows}; echo $row > /tmp/rows; } | ${client}`);
         await until("it writes", () => a.run(`${count} | grep -vx 2`));
-        await until("it is enabled", () => a.type("pointsman enable shop --yes").succeeds(), SLOWLY);
+        await until(
+          "it is enabled",
+          () => a.type("pointsman enable shop --yes --despite-warnings").succeeds(),
+          SLOWLY,
+        );
         await a.shows("status", /^ +ready: /m);
         await c.run("touch /tmp/enough");
         await writer.succeeds();

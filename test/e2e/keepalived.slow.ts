@@ -120,7 +120,10 @@ test("a Keepalived pair at each site", {
       const own = (name: string): string =>
         readFileSync(path("imported", name), "utf8").replaceAll("/run/pointsman-agent", path(host));
       const { tls: _, ...agent } = parse(own(`agent-${host}.yaml`)) as Section;
-      writeFileSync(path(host, "agent.yaml"), stringify({ ...agent, witnesses, data: path(host) }));
+      writeFileSync(
+        path(host, "agent.yaml"),
+        stringify({ ...agent, witnesses, tls: "off", data: path(host) }),
+      );
       const globals = "global_defs {\n  vrrp_version 3\n  script_user root\n}\n";
       writeFileSync(
         path(host, "keepalived.conf"),

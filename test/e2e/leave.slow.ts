@@ -127,7 +127,6 @@ scene(
       primary.run(`systemctl show -p InvocationID ${UNITS.join(" ")}`);
     const before = await invocations();
     const fromMs = clockMs();
-    await sites.type(0, "config", "adopt");
     await act(t, "a dry run shows both hosts, and changes nothing", async () => {
       const shown = await sites.type(0, "leave", GROUP, "--dry-run");
       t.diagnostic(shown);

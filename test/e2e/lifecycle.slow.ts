@@ -67,7 +67,6 @@ async function declareOff(on: Deployment): Promise<string> {
 /** Site a gets a second host while w-a is down. Then only w-a is left, and the host serves on its own. */
 async function forgetSecondHost(on: Deployment): ReturnType<typeof addSecondHost> {
   await settled(on);
-  await typeAt(on, "b", "config adopt");
   await on.leader();
   await on.witness("a").stop();
   await on.leader(["b", "c"]);
@@ -151,7 +150,6 @@ async function replaceStandby(on: Deployment): Promise<void> {
 test("an agent that was removed long ago does not leave a switchover with nobody serving", OPTIONS, (t) =>
   withCluster(t, {}, async (on) => {
     await on.ready();
-    await typeAt(on, "b", "config adopt");
     // Otherwise the group fails over when a2 stops.
     await typeAt(on, "b", `hold ${GROUP} --reason "retiring a2"`);
     const second = await addSecondHost(on);
@@ -174,7 +172,6 @@ test(
   (t) =>
     withCluster(t, ALWAYS, async (on) => {
       await settled(on);
-      await typeAt(on, "b", "config adopt");
       const second = await addSecondHost(on);
       await settled(on);
       await second.agent.powerOff();
@@ -255,8 +252,7 @@ test("a standby that is restored to when it was only observed does not stay open
       await on.heard("b");
     });
     await act(t, "the group is enabled", async () => {
-      await typeAt(on, "a", "config adopt");
-      await typeAt(on, "a", `enable ${GROUP} --yes`);
+      await typeAt(on, "a", `enable ${GROUP} --yes --despite-warnings`);
       assert.equal((await settled(on, PLACES, () => isOpen("a"))).group.ticket.site, "a");
       await shuts();
     });

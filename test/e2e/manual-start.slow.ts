@@ -61,7 +61,7 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
       lab.deploy(own, printed.match(/^.*\bssh root@.*/gm) ?? assert.fail(printed));
       await own.type(/^install .*identity.pem$/m.exec(printed)?.[0] ?? assert.fail(printed)).succeeds();
       await lab.machine("a").shows("status", /ready: would fail over to b/);
-      assert.match(await pages.type(own, "from-files", "config adopt"), /primary a/);
+      assert.match(await pages.type(own, "from-files", "status --verbose"), /primary a/);
       await lab.undisturbed("a");
       for (const name of WITNESSES) lab.machine(name).switchOff();
       await own.run("cd /root; rm -r pointsman-tls .config/pointsman");

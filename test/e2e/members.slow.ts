@@ -177,10 +177,10 @@ test("members come and go under load with a state of 50 MB, and no acknowledged 
         tell(`${gone} votes from another address`);
       });
 
-      await act(t, "the document follows at all witnesses, one restart after the other", async () => {
+      await act(t, "each witness restarts with a file that lists the present members", async () => {
         const seen = await reported(cluster, "no change is running", ({ changeRunning }) => !changeRunning);
         const present = seen.members.map(({ member }) => member.witness as string);
-        await cluster.spreadDocument(present, 6);
+        await cluster.spreadDocument(present, 1);
         for (const id of present) {
           await cluster.stop(id);
           await cluster.startWitness(id);
@@ -188,7 +188,7 @@ test("members come and go under load with a state of 50 MB, and no acknowledged 
         }
         await until("all have the new document", async () => {
           const reports = await Promise.all(present.map((id) => cluster.status(id)));
-          return reports.every((status) => status.configVersion === 6 && !status.configDiffers);
+          return reports.every((status) => status.configVersion === 1 && !status.configDiffers);
         });
         tell("all have the new document");
       });

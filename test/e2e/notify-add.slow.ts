@@ -22,7 +22,11 @@ test("a receiver takes one command, and its secret one more on each witness", as
   const witnesses: Record<string, object> = {};
   for (const id of WITNESSES) witnesses[id] = { peer: await free(), admin: await free() };
   const groups = {
-    shop: { mode: "observe", sites: { a: { targets: { web: { tcp: new URL(hook.url).host } } } } },
+    shop: {
+      mode: "observe",
+      fence: "none",
+      sites: { a: { targets: { web: { tcp: new URL(hook.url).host } } } },
+    },
   };
   writeFileSync(
     at("all.yaml"),
@@ -46,8 +50,6 @@ test("a receiver takes one command, and its secret one more on each witness", as
   await until("the cluster has formed", () => ask("config show"));
 
   const plain = `notify add webhook ${hook.url} --events switch_failed`;
-  assert.match(await ask(plain, 1), /notify:\n {2}webhook:.*config adopt/s);
-  await ask("config adopt");
   await ask(plain);
   assert.deepEqual(hook.received.map(({ body }) => body["witness"]).sort(), WITNESSES);
   assert.match(await ask(plain), /version 2/);

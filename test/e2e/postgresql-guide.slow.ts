@@ -378,7 +378,6 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
     assert.equal(await operator.sql("a", "select count(*) from cache; drop table cache"), "1");
   });
   await act(t, "a database that was taken back needs neither agent nor standby", async () => {
-    await operator.type("pointsman config adopt");
     const file = join(on.host("c").directory, "changed.yaml");
     writeFileSync(file, (await operator.type("pointsman config show")).replace(/ +data:\s+loss: none\n/, ""));
     await operator.type(`pointsman config apply ${file} --reason test --yes`);

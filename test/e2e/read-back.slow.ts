@@ -79,7 +79,6 @@ test("a live address is kept, moved, repaired and reported", { timeout: 280_000 
         swapped,
         readFileSync(cluster.configFile, "utf8").replace("a: eni-a", "a: 42").replace("b: 42", "b: eni-a"),
       );
-      await run("config", "adopt");
       assert.match(await run("config", "apply", swapped, "--yes"), /but the primary is a.*trial_failed/);
     },
   );

@@ -418,8 +418,7 @@ test("an observed group leaves enabled services alone, and `enable` binds them w
     });
     await act(t, "after `enable` it runs only under the lease", async () => {
       const before = await invocation();
-      await on.command("c", ["config", "adopt"]);
-      const { stdout, stderr } = await on.command("c", ["enable", GROUP, "--yes"]);
+      const { stdout, stderr } = await on.command("c", ["enable", GROUP, "--yes", "--despite-warnings"]);
       assert.doesNotMatch(stdout + stderr, /^pointsman: /m);
       await on.report("the group is ready", ({ readiness }) => readiness?.state === "ready");
       assert.equal(await invocation(), before);

@@ -166,10 +166,9 @@ test("one command brings the service back, and the lost witnesses rejoin", OPTIO
   }),
 );
 
-test("the same after config adopt, when only the tie-breaker meets the survivor at first", OPTIONS, (t) =>
+test("the same after config apply, when only the tie-breaker meets the survivor at first", OPTIONS, (t) =>
   withPager(t, async (on, pages) => {
     const { lab } = on.network;
-    await sudo(on, "pointsman config adopt");
     await sudo(on, `sed 's/holdDown: 1s/holdDown: 2s/' ${CONFIG} | pointsman config apply - --yes`);
     await loseMajority(on);
     await takeOver(t, on);

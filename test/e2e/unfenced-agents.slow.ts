@@ -12,12 +12,10 @@ test("config diff and config apply both say so", { skip: skipTickets() }, () =>
     await on.ready();
     const file = on.host("c").outside("/etc/pointsman/next.yaml");
     const document = parse(readFileSync(on.host("c").outside("/etc/pointsman/pointsman.yaml"), "utf8"));
-    const { fence: _, ...unfenced } = document.groups[GROUP];
+    const unfenced = { ...document.groups[GROUP], fence: "none" };
     writeFileSync(file, stringify({ ...document, groups: { [GROUP]: unfenced } }));
-    for (const words of [["adopt"], ["apply", file, "--yes"]]) {
-      const { exit, stderr } = await on.command("c", ["config", ...words]);
-      assert.equal(exit, 0, stderr);
-    }
+    const applied = await on.command("c", ["config", "apply", file, "--yes"]);
+    assert.equal(applied.exit, 0, applied.stderr);
     writeFileSync(file, stringify({ ...document, version: 2, groups: { other: unfenced } }));
     for (const words of [
       ["diff", file],

@@ -5,12 +5,14 @@ witnesses:
   w-a: { site: a, peer: 192.0.2.1:7400, admin: 192.0.2.1:7401, dns: 192.0.2.1:53 }
   w-b: { site: b, peer: 192.0.2.2:7400, admin: 192.0.2.2:7401 }
   w-c: { peer: 192.0.2.3:7400, admin: 192.0.2.3:7401 }
+tls: off
 sites: [a, b]
 dns:
   zones:
     embedded.test: { nameServers: ns.example.test, contact: hostmaster@example.test }
 groups:
   short:
+    fence: none
     sites:
       a:
         targets:

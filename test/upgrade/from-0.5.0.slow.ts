@@ -137,10 +137,8 @@ async function expectAdoption(cluster: Cluster): Promise<void> {
   const file = await edited(cluster, cluster.configFile, (document) =>
     document.setIn(["groups", GROUP, "priority"], 1),
   );
-  for (const words of [["adopt"], ["apply", file, "--yes"]]) {
-    const { exit, stdout, stderr } = await config(cluster, words);
-    assert.equal(exit, 0, stdout + stderr);
-  }
+  const { exit, stdout, stderr } = await config(cluster, ["apply", file, "--yes"]);
+  assert.equal(exit, 0, stdout + stderr);
   for (const id of WITNESSES) {
     const { configVersion, configDiffers } = await until(`${id} answers`, () => cluster.status(id));
     assert.deepEqual([configVersion, configDiffers], [2, false], id);

@@ -39,6 +39,8 @@ const at = (name: string): string => join(directory, name);
 function withFeatures(document: Section): Section {
   const features = parse(readFileSync(join(THIS, "test/upgrade/samples/features.yaml"), "utf8")) as Section;
   const witnesses = document["witnesses"] as Record<string, Section>;
+  for (const group of Object.values(features["groups"] as Record<string, Record<string, unknown>>))
+    group["fence"] ??= "none";
   return {
     ...document,
     ...features,
@@ -51,7 +53,6 @@ function withFeatures(document: Section): Section {
 async function operate(scene: TicketsScene, client: AdminClient): Promise<void> {
   const { cluster } = scene;
   for (const group of ["images", "partner", "guest"]) await cluster.settled("w-a", "a", group);
-  await client.adoptConfig();
   const document = parseDocument(readFileSync(cluster.configFile, "utf8"));
   document.setIn(["groups", "files", "sites", "a", "records", NAME, "A"], "192.0.2.11");
   await client.applyConfig({ document: String(document), despiteTrial: true });

@@ -50,7 +50,9 @@ export function testOldClients(release: Released): void {
       const { cluster } = scene;
       const fromMs = clockMs();
       const admin = await clientOf(old, cluster);
-      await until("the cluster keeps the configuration", () => admin.adoptConfig());
+      await until("the cluster keeps the configuration", () =>
+        (admin as unknown as { adoptConfig(): Promise<object> }).adoptConfig(),
+      );
       const kept = await admin.grantAccess({ name: "kept" });
       const revoked = await admin.grantAccess({ name: "revoked" });
       await admin.revokeAccess({ name: "revoked" });

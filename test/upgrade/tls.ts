@@ -16,7 +16,7 @@ export async function changeOverAndBack(scene: TicketsScene, rolling: Rolling, g
   const pins = (): number =>
     ["a", "b"]
       .flatMap((host) => readdirSync(join(cluster.directory, `agent-${host}`)))
-      .filter((name) => name.startsWith("tls-required")).length;
+      .filter((name) => name.startsWith("tls-required.")).length;
   const roll = async (mode: "prefer" | "require" | null): Promise<void> => {
     await cluster.setTls(mode);
     for (const id of WITNESSES) {

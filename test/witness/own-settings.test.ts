@@ -5,8 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { parseLocalConfig } from "../../src/config/local-file.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import { EMPTY_STATE } from "../../src/core/model/state.js";
-import type { StartupState } from "../../src/format/startup-state.js";
+import { EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { storedConfig } from "../../src/witness/config/stored.js";
 import { tryHere } from "../../src/witness/config/try-here.js";
 import { itemsOf, refusalOfItems, runningRefusal } from "../../src/witness/config/validate.js";
@@ -106,8 +105,7 @@ function keptEntry(members: readonly object[], diskId: string, file: ClusterConf
     history: [{ kind: "config", group: null, atMs: 100 }],
     members,
   };
-  const restored = { snapshot: { data }, entries: [], hardState: { commit: 0 }, diskId };
-  return storedConfig(restored as unknown as StartupState, "w-a", file)?.config.witnesses.find(
+  return storedConfig(data as unknown as State, { witness: "w-a", diskId }, file)?.config.witnesses.find(
     ({ id }) => id === "w-a",
   );
 }

@@ -66,6 +66,10 @@ export const HOST_CODES = {
     "the address was on the interface already, put there by somebody else; the primary's agent takes it over, unless the host needs it",
     "do what the message says; meanwhile the gate guards it",
   ],
+  address_is_source: [
+    "a caution: the host's outgoing traffic comes from the virtual address, and will come from its own once the group is enabled",
+    "add each site's own address to your partners' allow lists, and have UDP services listen on the virtual address by name",
+  ],
   address_configured: [
     "the host's network configuration would add a virtual address at the next boot, although the agent manages it",
     "remove it from the line that the message names; the change need not be applied",

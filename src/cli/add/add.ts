@@ -66,12 +66,6 @@ async function findOrAdd(
   cli: Cli,
 ): Promise<Added> {
   const { config, status } = await viewOf(client);
-  if ((await client.getConfig()).source === "files")
-    throw new CliError(
-      EXIT.refused,
-      "config_in_files",
-      "this cluster takes its configuration from files: write the group there, or run `pointsman config adopt` and repeat this command",
-    );
   const prompter = new Prompter();
   try {
     const text = "DNS name that clients use, or a virtual address such as 10.0.0.10/24?";

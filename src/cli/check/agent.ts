@@ -19,6 +19,7 @@ import { withoutLeft } from "../../agent/leave/record.js";
 import { ListeningCheck } from "../../agent/listening/check.js";
 import { UnfencedCheck } from "../../agent/listening/unfenced.js";
 import { loadMembers } from "../../agent/members-file.js";
+import { withTlsDefault } from "../../agent/tls-default.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupPorts } from "../../config/endpoints.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
@@ -84,7 +85,7 @@ export async function checkAgentHere(file: string, isFirst: boolean): Promise<Ag
     return { ok: false, file, errors: loaded.errors, ...nothing };
   }
   const config = withoutLeft(loaded.config);
-  const tls = await openAgentTls(config, SILENT);
+  const tls = await openAgentTls(await withTlsDefault(config), SILENT);
   const stops: GroupStop[] = [];
   const checked: GroupPorts[] = [];
   const listening = new ListeningCheck(config);

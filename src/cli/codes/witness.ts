@@ -161,10 +161,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "config_forbidden",
         "the configuration names a program or secret that this witness's local file does not allow, so the witness will not run or send it",
       ],
-      [
-        "config_differs",
-        "its configuration file differs from the replicated configuration, or lists no other witness",
-      ],
+      ["config_differs", "its configuration file has been edited but not applied, or lists no other witness"],
       [
         "config_refused",
         "the leader's own configuration is newer than the replicated one but cannot be applied; the message says why, and what to do first",

@@ -1,18 +1,10 @@
 /**
- * `pointsman config apply FILE`, `rollback N` and `adopt`: change the configuration of a running cluster.
+ * `pointsman config apply FILE` and `rollback N`: change the configuration of a running cluster.
  */
 import { type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import type { ApplyOptions } from "../config/apply.js";
-import { printAccepted } from "../render/accepted.js";
-import { withClient } from "../request/ask.js";
-import {
-  type ChangeOptions,
-  parseDuration,
-  parseVersion,
-  reasonOption,
-  withChangeOptions,
-} from "../request/options.js";
+import { parseDuration, parseVersion, reasonOption, withChangeOptions } from "../request/options.js";
 
 /** Adds this file's subcommands to `config`. */
 export function registerConfigApply(config: Command, cli: Cli, user: string): void {
@@ -38,29 +30,6 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
     const { applyVersion } = await import("../config/apply.js");
     await applyVersion(version, options, cli);
   });
-
-  const adopt = config
-    .command("adopt")
-    .description(
-      "store the current configuration in the cluster: from then on, change it with `config apply` instead of files",
-    )
-    .option("--back", "take the configuration from the witnesses' files again", false)
-    .addOption(reasonOption());
-  withChangeOptions(adopt, user).action(
-    async (options: ChangeOptions & { back: boolean; reason?: string }) => {
-      const { back, by, reason } = options;
-      const request = { source: back ? "files" : "cluster", by, reason } as const;
-      printAccepted(
-        await withClient(options, cli.note, (client) => client.adoptConfig(request)),
-        options,
-        cli,
-      );
-      if (back)
-        cli.note(
-          "Now put the output of `pointsman config show` on every witness, and start each with --config again.",
-        );
-    },
-  );
 }
 
 function withApplyOptions(command: Command, user: string): Command {

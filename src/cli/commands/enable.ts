@@ -12,6 +12,11 @@ export function registerEnable(program: Command, cli: Cli, user: string): void {
     .option("--approve", "let each failover wait for `pointsman approve`", false)
     .option("--dry-run", "only show what would change", false)
     .option("-y, --yes", "do not ask for confirmation", false)
+    .option(
+      "--despite-warnings",
+      "enable it even with fewer than three witnesses, without a receiver, or if a host's source address changes",
+      false,
+    )
     .option("--despite-trial", "enable it even if a witness cannot carry out a switch", false)
     .option("--allow-interruption", "enable it even if that moves the service at once", false)
     .addOption(

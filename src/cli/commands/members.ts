@@ -40,9 +40,6 @@ interface AddressOptions {
 /** Default port of the admin API, as in the examples. */
 const ADMIN_PORT = 7401;
 
-const UPDATE_CONFIGURATION =
-  'If the cluster is configured from files, list the witnesses in the configuration as `pointsman members` shows them, raise its "version", and copy it to all witnesses.';
-
 export function registerMembers(program: Command, cli: Cli, user: string): void {
   const members = program
     .command("members")
@@ -111,7 +108,6 @@ function registerPromote(members: Command, cli: Cli, user: string): void {
       const accepted = await askWrite(request, options, cli);
       if (options.wait) return waitForMember("promote", witness, accepted, options, cli);
       printAccepted(accepted, options, cli);
-      cli.note(UPDATE_CONFIGURATION);
     },
   );
 }
@@ -131,7 +127,7 @@ function registerRemove(members: Command, cli: Cli, user: string): void {
     async (witness: string, options: ChangeOptions & { force: boolean; dryRun: boolean }) => {
       if (options.dryRun) return previewRemoval(witness, options, cli);
       await removeMember(witness, options, cli);
-      cli.note(`Stop its process if it still runs. ${UPDATE_CONFIGURATION}`);
+      cli.note("Stop its process if it still runs.");
     },
   );
 }

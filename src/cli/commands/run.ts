@@ -21,10 +21,7 @@ export function registerRun(program: Command, cli: Cli): void {
   const command = program
     .command("run")
     .description("run one witness")
-    .option(
-      "--config <file>",
-      "the configuration of the cluster; after `config adopt` only a new witness needs it",
-    )
+    .option("--config <file>", "the file that founds the cluster; later only a new witness needs it")
     .option(
       "--local <file>",
       "this machine's own settings (default: pointsman-local.yaml beside --config, if it exists)",

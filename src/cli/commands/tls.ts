@@ -51,10 +51,9 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
         options,
         config.tls?.directory,
       );
-      if (config.tls === undefined)
-        cli.note(
-          `Then add \`tls: {}\` to ${file}. If the cluster is running, begin with \`tls: { mode: prefer }\`, as docs/operate/tls.md says.`,
-        );
+      cli.note(
+        "If the cluster already runs without TLS, begin with `tls: { mode: prefer }`, as docs/operate/tls.md says.",
+      );
       cli.note(keepSafe(options.dir));
     });
 

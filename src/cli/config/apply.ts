@@ -46,7 +46,7 @@ export async function applyVersion(version: number, options: ApplyOptions, cli: 
       one.rejoins ? one.member.witness : [],
     );
     const { document } = await fetchConfigText(client, version, undefined, awaited);
-    await apply(client, document, `version ${version}`, { ...options, reason }, cli);
+    await apply(client, document, `version ${version}`, { ...options, reason, isEdit: true }, cli);
   });
 }
 
@@ -59,12 +59,12 @@ async function apply(
   client: AdminClient,
   document: string,
   file: string,
-  options: ApplyOptions & { readonly mayBeOutdated?: boolean },
+  options: ApplyOptions & { readonly mayBeOutdated?: boolean; readonly isEdit?: boolean },
   cli: Cli,
 ): Promise<void> {
-  const { by, reason, despiteTrial, allowInterruption, ifVersion = null, json } = options;
+  const { by, reason, despiteTrial, allowInterruption, ifVersion = null, isEdit = false, json } = options;
   const say = (text: string): void => (json ? undefined : cli.out(text));
-  const request = { document, by, reason, despiteTrial, allowInterruption };
+  const request = { document, isEdit, by, reason, despiteTrial, allowInterruption };
   const trial = await client.tryConfig({ ...request, baseVersion: ifVersion });
   requireValid(trial, file);
   const { baseVersion, refusal } = trial;
@@ -75,9 +75,7 @@ async function apply(
     const warning = await outdatedWarning(client, { file, document, by }, cli.paint);
     if (warning !== null) cli.note(warning);
   }
-  // A dry run is useful even before `config adopt`.
-  const isOnlyInFiles = refusal?.code === "config_in_files" && options.dryRun;
-  if (refusal !== null && !isOnlyInFiles) {
+  if (refusal !== null) {
     const { needsOf, renderNeeds } = await import("./needs.js");
     const needs = needsOf(document, trial);
     if (needs.length > 0) cli.note(renderNeeds(needs));
@@ -85,12 +83,7 @@ async function apply(
   }
   if (trial.unchanged || options.dryRun) {
     if (json) cli.json({ changed: false, version: baseVersion, trial });
-    else
-      say(
-        trial.unchanged
-          ? "nothing to apply"
-          : `dry run: nothing was changed${isOnlyInFiles ? `; ${refusal.message}` : ""}`,
-      );
+    else say(trial.unchanged ? "nothing to apply" : "dry run: nothing was changed");
     return;
   }
   const version = baseVersion + 1;

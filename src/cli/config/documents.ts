@@ -1,11 +1,12 @@
 /** Prepares the configurations that the cluster stores for editing, comparing and applying again. */
 
-import { parseDocument } from "yaml";
+import { isMap, parseDocument } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import type { AdminConnection } from "../../client/connection.js";
 import { AdminError } from "../../client/error.js";
-import { parseConfig } from "../../config/config.js";
+import { type AcceptedConfig, parseConfig } from "../../config/config.js";
 import { type Difference, differencesOf, isSame } from "../../config/difference.js";
+import { withModesInForce, withTlsInForce } from "../../config/inherit.js";
 import { withVersionLine } from "../../config/stored-text.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
@@ -29,7 +30,7 @@ interface Preview {
 }
 
 /**
- * The text of that version (null: the current one), with its version number and the current witnesses. Membership
+ * The text of that version (null: the current one), with its number and the current witnesses and modes. Membership
  * changes through `pointsman members`, and no configuration can bring former members back.
  *
  * Settings of a newer release prevent updating the witnesses. With `warn`, they then stay as written; without it, this
@@ -47,11 +48,15 @@ export async function fetchConfigText(
     throw new CliError(EXIT.refused, "unknown_version", whyNotKept(report, wanted));
   let witnesses: ClusterConfig["witnesses"] = [];
   let written = witnesses;
+  let enabled: ClusterConfig["groups"] = [];
   try {
-    [witnesses, written] = [
-      settingsOf(report).witnesses.filter(({ id }) => !withoutWitnesses.includes(id)),
-      configOf(report.document, `version ${wanted}`).witnesses,
-    ];
+    const [inForce, read] = [settingsOf(report), readText(report.document, `version ${wanted}`)];
+    witnesses = inForce.witnesses.filter(({ id }) => !withoutWitnesses.includes(id));
+    written = read.config.witnesses;
+    // A restore from this text must not let an enabled group observe.
+    enabled = withModesInForce(read, inForce).config.groups.filter(
+      (one) => !read.config.groups.includes(one),
+    );
   } catch (error) {
     if (warn === undefined || !(error instanceof CliError)) throw error;
     warn(
@@ -61,9 +66,11 @@ export async function fetchConfigText(
   const places = (all: typeof witnesses): unknown => all.map(({ id, peers }) => [id, peers]);
   const areOthers = !isSame(places(written), places(witnesses));
   const numbered = withVersionLine(report.document, wanted);
-  if (numbered !== null && !areOthers) return { document: numbered, report };
+  if (numbered !== null && !areOthers && enabled.length === 0) return { document: numbered, report };
   const yaml = parseDocument(report.document);
   yaml.set("version", wanted);
+  for (const { id, mode } of enabled)
+    if (isMap(yaml.getIn(["groups", id]))) yaml.setIn(["groups", id, "mode"], mode);
   if (areOthers) {
     const section = witnesses.map(({ id, site, peers, admin, dns, metrics, dashboard }) => {
       const old = written.find((one) => one.id === id && isSame(one.peers, peers));
@@ -83,9 +90,9 @@ export async function fetchConfigText(
 
 function whyNotKept({ witness, version, versions }: ConfigReport, wanted: number): string {
   if (wanted === version)
-    return `version ${version} came from a file, and ${witness} was started with another one: ask a witness that has it`;
+    return `the text of version ${version} is not stored, and the file of ${witness} is another one: ask a witness that has it, or run \`pointsman config apply FILE\``;
   const kept = versions.filter(({ hasDocument }) => hasDocument).map((one) => one.version);
-  return `the text of version ${wanted} is not kept; ${kept.length === 0 ? "no version is kept, because the cluster takes its configuration from files" : `these are: ${kept.join(", ")}`}`;
+  return `the text of version ${wanted} is not kept; ${kept.length === 0 ? "no version is kept yet" : `these are: ${kept.join(", ")}`}`;
 }
 
 /** Each argument is a file or a version number. Without `to`, compares the current configuration with `from`. */
@@ -97,13 +104,19 @@ export async function compare(
   paint: Paint,
 ): Promise<{ readonly differences: readonly Difference[]; readonly outdated?: string | null } & Preview> {
   const isVersion = (name: string): boolean => /^\d{1,15}$/.test(name);
-  const read = async (name: string): Promise<ClusterConfig> =>
-    isVersion(name)
-      ? configOf((await fetchConfigText(client, Number(name))).document, `version ${name}`)
-      : configOf(await readOrThrow(name), name);
+  const inForce = async (): Promise<ClusterConfig> =>
+    settingsOf(await client.getConfig({ withDocument: true }));
+  const read = async (name: string): Promise<ClusterConfig> => {
+    if (!isVersion(name)) {
+      const file = readText(await readOrThrow(name), name);
+      return to === undefined ? withModesInForce(file, await inForce()).config : file.config;
+    }
+    const { document, report } = await fetchConfigText(client, Number(name));
+    return withTlsInForce(readText(document, `version ${name}`), settingsOf(report)).config;
+  };
   if (to !== undefined) return { differences: differencesOf(await read(from), await read(to)) };
   const next = await read(from);
-  const differences = differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
+  const differences = differencesOf(await inForce(), next);
   if (differences.length === 0) return { differences, effects: [] };
   const outdated = isVersion(from)
     ? null
@@ -129,9 +142,9 @@ function unreadable(witness: string, error: string): CliError {
   return new CliError(EXIT.internal, "internal", oneLine(message, 500));
 }
 
-function configOf(text: string, name: string): ClusterConfig {
+function readText(text: string, name: string): AcceptedConfig {
   const read = parseConfig(text, name, "start", 1);
-  if (read.kind === "accepted") return read.config;
+  if (read.kind === "accepted") return read;
   throw new CliError(
     EXIT.config,
     read.errors[0]?.code ?? "invalid",

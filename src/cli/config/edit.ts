@@ -8,7 +8,7 @@ import { fetchConfigText, settingsOf } from "./documents.js";
 export async function editedConfig(
   client: AdminClient,
   edit: (yaml: Document, config: ClusterConfig) => void,
-): Promise<{ readonly document: string; readonly baseVersion: number }> {
+): Promise<{ readonly document: string; readonly baseVersion: number; readonly isEdit: true }> {
   // After a takeover, a new configuration must leave out the witnesses that have not rejoined.
   const awaited = (await client.members()).members.flatMap((one) => (one.rejoins ? one.member.witness : []));
   const { document, report } = await fetchConfigText(client, null, undefined, awaited);
@@ -16,5 +16,5 @@ export async function editedConfig(
   // No earlier copy has this number, so `config apply` can tell that one lacks the change (outdated.ts).
   yaml.set("version", report.version + 1);
   edit(yaml, settingsOf(report));
-  return { document: yaml.toString({ lineWidth: 0 }), baseVersion: report.version };
+  return { document: yaml.toString({ lineWidth: 0 }), baseVersion: report.version, isEdit: true };
 }

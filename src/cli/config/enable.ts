@@ -8,7 +8,7 @@ import { isUnheard } from "../../core/health/health.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { agentsAt, agentTarget } from "../../core/model/agents/lease.js";
 import { describeLeave } from "../../core/model/agents/leave.js";
-import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
+import { type ClusterConfig, findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
 import { workingMode } from "../../core/model/group.js";
 import { setOf } from "../../core/model/together.js";
 import { Deadline } from "../../io/net/deadline.js";
@@ -24,10 +24,12 @@ import { confirmed } from "../request/confirm.js";
 import { type ApplyOptions, refusalError, requireAnswer, requireValid } from "./apply.js";
 import { settingsOf } from "./documents.js";
 import { editedConfig } from "./edit.js";
+import { risksOf } from "./enable-checks.js";
 import { witnessesOutOfReach } from "./verify-probe.js";
 
 export interface EnableOptions extends ApplyOptions {
   readonly approve: boolean;
+  readonly despiteWarnings: boolean;
 }
 
 const POLL_MS = 200;
@@ -46,11 +48,7 @@ export async function enable(id: string, options: EnableOptions, cli: Cli): Prom
     const set = setOf(config, id);
     const groups = set.length > 0 ? set : [findGroup(config, id) ?? []].flat();
     const due = groups.filter((group) => workingMode(group) !== mode);
-    if (due.length > 0 && stored.source === "files") {
-      const message = `this cluster takes its configuration from files: write \`mode: ${mode}\` for ${id} there, or run \`pointsman config adopt\` and repeat this command`;
-      throw new CliError(EXIT.refused, "config_in_files", message);
-    }
-    const trial = due.length === 0 ? null : await changeMode(client, due, mode, options, cli);
+    const trial = due.length === 0 ? null : await changeMode(client, config, due, mode, options, cli);
     const result = { group: id, mode, changed: trial !== null && !options.dryRun, trial };
     if (options.dryRun) return options.json ? cli.json(result) : cli.out("dry run: nothing was changed");
     const reports = await untilPlaced(client, groups, Deadline.in(options.wait));
@@ -88,6 +86,7 @@ async function addressNotes(client: AdminClient, { id }: GroupConfig): Promise<r
 /** Shows the change and, unless this is a dry run, applies it. Throws `CliError` if it is refused or called off. */
 async function changeMode(
   client: AdminClient,
+  config: ClusterConfig,
   groups: readonly GroupConfig[],
   mode: EnabledMode,
   options: EnableOptions,
@@ -123,13 +122,21 @@ async function changeMode(
         `${group.id} cannot be enabled: ${describeLeave(group, group.leave)}`,
       );
   for (const group of groups) refuseWithoutAgents(group, status);
+  const risks = printable(await risksOf(config, groups, status.groups));
   if (!json) cli.out(renderEnabling(groups, status.groups, mode, trial, cli.paint));
   for (const [id, witnesses] of outOfReach)
     cli.note(
       `${listed(witnesses)} cannot reach the address of ${id}, so its \`verify.probe\` is removed: a move that serves nobody there is reported, but not rolled back.`,
     );
+  for (const risk of risks) cli.note(`${cli.paint.yellow("warning:")} ${risk}`);
   if (options.dryRun) return trial;
-  if (!options.yes && !(await confirmed("Enable it? [y/N] "))) throw calledOffError("nothing was changed");
+  const hasRisks = risks.length > 0 && !options.despiteWarnings;
+  if (options.yes && hasRisks) {
+    const message = "nothing was changed: mend what the warnings name, or add --despite-warnings";
+    throw new CliError(EXIT.refused, "not_eligible", message, { warnings: risks });
+  }
+  const question = hasRisks ? "Enable it despite these warnings? [y/N] " : "Enable it? [y/N] ";
+  if (!options.yes && !(await confirmed(question))) throw calledOffError("nothing was changed");
   await client.applyConfig(request);
   return trial;
 }

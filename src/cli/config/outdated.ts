@@ -71,7 +71,7 @@ async function undoneBy(client: Pick<AdminClient, "getConfig">, { document, by }
   // A number that was raised once may come from a fresh copy. A higher one says nothing.
   const seen = file.number <= report.version + 1 ? file.number : 0;
   const versions: Version[] = [];
-  if (report.source !== "cluster" || seen >= report.version) return { versions, isComplete: true };
+  if (seen >= report.version) return { versions, isComplete: true };
   const kept = report.versions.filter(({ hasDocument }) => hasDocument).reverse();
   const stored = async ({ version }: Version): Promise<Written> =>
     writtenIn((await client.getConfig({ version, withDocument: true })).document ?? "");
@@ -100,7 +100,10 @@ function pathsThatDiffer(
   other: Written,
   among: Iterable<string> = new Set([...one.settings.keys(), ...other.settings.keys()]),
 ): string[] {
-  return [...among].filter((path) => one.settings.get(path) !== other.settings.get(path));
+  // `mode: observe` does not undo `enable` (config/inherit.ts).
+  const isKept = (path: string): boolean =>
+    path.endsWith("/mode") && other.settings.get(path) === '"observe"';
+  return [...among].filter((path) => one.settings.get(path) !== other.settings.get(path) && !isKept(path));
 }
 
 function writtenIn(text: string): Written {

@@ -1,5 +1,5 @@
 /** `notify add` and `notify remove`: change one receiver in the stored configuration, by way of the trial. */
-import { type Document, stringify } from "yaml";
+import type { Document } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import { isSame } from "../../config/difference.js";
 import { readNotify } from "../../config/notify.js";
@@ -76,11 +76,6 @@ export async function addReceiver(
       findings.map(({ path, message, remedy }) => `${formatPath(path)} ${message}. ${remedy}`).join("\n"),
     );
   if (config.notify?.some((one) => isSame(one, built))) return report.version;
-  const lines = stringify({ notify: { [name]: receiver } });
-  const secrets = lines.includes("secretFile")
-    ? "Each secretFile needs the owner pointsman and mode 600. "
-    : "";
-  if (report.source === "files") throw inFiles(`Add this to each file:\n\n${lines}\n${secrets}`);
   return change(client, { by, reason: `notify add ${name}` }, cli, (yaml) => {
     if (yaml.hasIn(["notify", name]) && !replace)
       throw new CliError(
@@ -99,7 +94,6 @@ export async function removeReceiver(
   by: string,
   cli: Cli,
 ): Promise<number> {
-  if ((await client.getConfig()).source === "files") throw inFiles(`Remove notify.${name} from each file. `);
   return change(client, { by, reason: `notify remove ${name}` }, cli, (yaml, { notify = [] }) => {
     const names = notify.map(({ id }) => id);
     if (!names.includes(name))
@@ -130,12 +124,4 @@ async function change(
   const version = request.baseVersion + 1;
   await waitForAll(client, version, trial, WAIT_MS);
   return version;
-}
-
-function inFiles(what: string): CliError {
-  return new CliError(
-    EXIT.refused,
-    "config_in_files",
-    `this cluster is configured from files. ${what}Raise \`version\`, and restart the witnesses one by one. Or run \`pointsman config adopt\`, and repeat this command`,
-  );
 }

@@ -247,6 +247,7 @@ dns:
     shop.demo: { nameServers: [ns.shop.demo], contact: hostmaster@shop.demo, ttl: 1s, records: { ns.shop.demo: { A: 127.0.0.1 } } }
 groups:
   ${GROUP}:
+    fence: none
     sites:
 ${sites.join("\n")}
     drain: { exec: ${JSON.stringify(["/bin/sh", "-c", DRAIN, this.#drainLock])}, timeout: 5s }

@@ -103,8 +103,6 @@ export async function inspectCluster(client: AdminClient, { dir }: InviteOptions
   const own = status.tls?.certificates.find(({ name }) => name === `witness/${status.witness}`);
   if (config.tls === undefined || own === undefined)
     throw cannot("an invitation needs TLS", `switch it on (docs/operate/tls.md), or ${byHand}`);
-  if ((await client.getConfig()).source === "files")
-    throw cannot("the cluster takes its configuration from files", "run `pointsman config adopt` first");
   if (!isOwnAuthority(own.signedBy ?? "")) throw cannot("the certificates come from your own CA", byHand);
   const { cert, domain } = await readAuthority(dir);
   const trusted = await trustedIn(dir);

@@ -259,7 +259,7 @@ async function listAgent(
   const agents = [...(isImplied && !hasRun ? [] : agentsAt(group, site)), name];
   const fence = agentFence(group, {});
   let before = "";
-  const { document } = await editedConfig(client, (yaml) => {
+  const edited = await editedConfig(client, (yaml) => {
     before = yaml.toString({ lineWidth: 0 });
     const path = ["groups", id, "sites", site];
     if (!isMap(yaml.getIn(path))) throw byHand;
@@ -267,7 +267,13 @@ async function listAgent(
     const value = needsOneAgent(group, site) ? { any: agents } : agents;
     if (agents.join() !== site) yaml.setIn([...path, "agents"], yaml.createNode(value, { flow: true }));
   });
-  const proposal = { document, baseVersion: config.version, by, despiteTrial, reason: `agent ${name} joins` };
+  const proposal = {
+    ...edited,
+    baseVersion: config.version,
+    by,
+    despiteTrial,
+    reason: `agent ${name} joins`,
+  };
   const { refusal, differences } = await client.tryConfig(proposal);
   // A YAML alias may carry the edit into other groups.
   if (differences.some((one) => one.group !== null && one.group !== id)) throw byHand;
@@ -281,7 +287,7 @@ async function listAgent(
   }
   if (isDryRun) return null;
   await client.applyConfig(proposal);
-  return { document: before, baseVersion: config.version + 1 };
+  return { ...edited, document: before, baseVersion: config.version + 1 };
 }
 
 function nextSteps(

@@ -1,5 +1,7 @@
 /** The cluster's side of a witness's join: it becomes a learner, and votes once it has caught up. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { isMap } from "yaml";
 import { AdminError } from "../../client/error.js";
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { StatusReport } from "../../core/model/admin.js";
@@ -184,9 +186,12 @@ async function offerOf(
   const view = await viewOf(client);
   const members = view.status.members.map(({ member }) => member);
   // A new witness can contact only those in its file, and a learner may soon lead.
-  const { document } = await editedConfig(client, (yaml, { version }) => {
-    // It is not applied, and as a file with a higher number it could be one day.
+  const { document } = await editedConfig(client, (yaml, { version, groups }) => {
     yaml.set("version", version);
+    // A new witness requires the key, which a text from an earlier release may lack.
+    for (const { id, fence } of groups)
+      if (fence.kind === "none" && isMap(yaml.getIn(["groups", id])))
+        yaml.setIn(["groups", id, "fence"], "none");
     for (const one of members.filter(({ role }) => role === "learner"))
       yaml.setIn(["witnesses", one.witness], entryOf(witnessConfigOf(one)));
   });

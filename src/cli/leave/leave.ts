@@ -47,8 +47,7 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
       return say(named.length === 0 ? "No group is configured." : `${listed(named)} left Pointsman earlier.`);
     }
     const stored = await client.getConfig({ withDocument: true, linearizable: true });
-    const isInFiles = stored.source === "files";
-    const receivers = isInFiles ? [] : await tryRemoval(client, ids, by);
+    const receivers = await tryRemoval(client, ids, by);
     say(renderLeaving(preview, settingsOf(stored), receivers, cli.paint));
     const off = requireAgents(preview, options.standbyOff);
     if (dryRun)
@@ -59,9 +58,9 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
     const groups = preview.groups.map(({ group, epoch }) => ({ group, epoch }));
     await client.leave({ groups, off, by });
     const remarks = await untilLeft(client, ids, Deadline.in(options.wait), cli);
-    if (!isInFiles) await removeGroups(client, ids, by);
-    if (json) cli.json({ changed: true, removed: !isInFiles, ...preview, remarks });
-    else cli.out(renderLeft(preview, isInFiles, silentStandbys(preview), remarks));
+    await removeGroups(client, ids, by);
+    if (json) cli.json({ changed: true, removed: true, ...preview, remarks });
+    else cli.out(renderLeft(preview, silentStandbys(preview), remarks));
   });
 }
 

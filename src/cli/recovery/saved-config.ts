@@ -12,7 +12,7 @@ export async function savedConfig(file: string, version: number | undefined): Pr
   const wanted = version ?? current;
   const document = unpackText(state.configVersions?.find((one) => one.version === wanted)?.text ?? null);
   if (document === null) {
-    const message = `${file} lacks the text of version ${wanted}: a backup has only recent versions, and none that came from the witnesses' files`;
+    const message = `${file} lacks the text of version ${wanted}: a backup has only recent versions`;
     throw new CliError(EXIT.refused, "unknown_version", message);
   }
   return {

@@ -94,7 +94,7 @@ export function renderVersion(raw: Version, paint: Paint): string {
 }
 
 /** Oldest first, followed by the cluster's current version. */
-export function renderVersions({ version, source, versions, witnesses }: ConfigReport, paint: Paint): string {
+export function renderVersions({ version, versions, witnesses }: ConfigReport, paint: Paint): string {
   const behind = printable(witnesses).filter((one) => one.version !== version);
   const who = behind.map(
     (one) => `${one.witness} ${one.version === null ? "was not heard" : `has version ${one.version}`}`,
@@ -102,10 +102,5 @@ export function renderVersions({ version, source, versions, witnesses }: ConfigR
   return [
     ...versions.map((one) => renderVersion(one, paint)),
     `version ${version} is in force${who.length === 0 ? " at every witness" : `; ${who.join(", ")}`}`,
-    source === "files"
-      ? "it is changed in the witnesses' files"
-      : source === "cluster"
-        ? "it is changed with `pointsman config apply`"
-        : `its source is ${source}`,
   ].join("\n");
 }

@@ -17,7 +17,7 @@ export function renderEnabling(
   groups: readonly GroupConfig[],
   reports: readonly GroupReport[],
   mode: EnabledMode,
-  { effects = [], silent, warnings }: ConfigTrial,
+  { effects = [], silent }: ConfigTrial,
   paint: Paint,
 ): string {
   const warning = (text: string): string => `${paint.yellow("warning:")} ${printable(text)}`;
@@ -51,9 +51,6 @@ export function renderEnabling(
       ...obstacles.map(({ message }) => warning(message)),
     ];
   });
-  const few = warnings.find(({ code }) => code === "few_witnesses");
-  if (few !== undefined)
-    lines.push(warning(`${few.message}: make it three with \`pointsman invite witness\``));
   if (silent.length > 0) lines.push(warning(`${listed(silent)} did not answer, and may be unable to switch`));
   return lines.join("\n");
 }

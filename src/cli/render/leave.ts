@@ -88,7 +88,6 @@ function agentLines({ agent, isSilent, plans }: AgentLeavePreview, group: string
 /** `off`: the standbys that were declared off. */
 export function renderLeft(
   { groups }: LeavePreview,
-  isInFiles: boolean,
   off: readonly string[],
   remarks: readonly GroupRemark[],
 ): string {
@@ -102,7 +101,5 @@ export function renderLeft(
       `Agent ${listed(off)} leaves when its host is back. Keep the witnesses and the primary's agent running until then.`,
       "`pointsman history` then says whether it has left, and names the command that opens any port that stays shut.",
     );
-  const names = listed(groups.map(({ group }) => group));
-  const rest = `Now remove ${names} from the witnesses' files (if no group stays, write \`groups: {}\`), raise \`version\`, and restart the witnesses one by one.`;
-  return printable([...lines, ...(isInFiles ? [rest] : [])]).join("\n");
+  return printable(lines).join("\n");
 }

@@ -2,7 +2,7 @@
  * Keeps the witnesses up to date in the file of a cluster that began with one. A witness whose file lists no other
  * would found a second cluster, with valid certificates, if it lost its data.
  *
- * A witness may not write its own file. Where `invite` cannot either, it warns (witness/config/lone-file.ts).
+ * A witness may not write its own file. Where `invite` cannot either, it warns (witness/config/own-file.ts).
  */
 import { readFile, realpath } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";

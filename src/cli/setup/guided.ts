@@ -1,5 +1,5 @@
 /**
- * The guided `init`: holds the dialogue, installs the first witness, and has the cluster adopt its configuration.
+ * The guided `init`: holds the dialogue, and installs the first witness.
  *
  * The configuration is written first, and all later steps follow from it. So a repeated run asks nothing, and only does
  * what is left.
@@ -60,9 +60,8 @@ export async function guidedInit(
   const client = new AdminClient({ address: paths.socket });
   const isReady = async (): Promise<boolean> => (await client.getConfig()).version > 0;
   await machine.start(machine.witnessUnit(witness.id), isReady, cli.note);
-  const { source, version } = await client.getConfig();
+  const { version } = await client.getConfig();
   if (version > config.version) return refuseToReplace(paths.config, IN_USE);
-  if (source === "files") await client.adoptConfig({ source: "cluster", reason: "pointsman init" });
 
   const dashboard =
     witness.dashboard == null ? null : await ensureDashboardLogin(machine, client, witness.dashboard);

@@ -309,7 +309,7 @@ export interface StatusReport {
   readonly leaderContactAgeMs: number | null;
   readonly clusterTimeMs: number;
   readonly configVersion: number | null;
-  /** The configuration of this witness differs from the replicated one. */
+  /** This witness's file has a change that is not in force. Once the cluster stores its text, the process decides. */
   readonly configDiffers: boolean;
   /**
    * Why the cluster does not accept this witness's newer configuration, with the remedy; null: it may accept it, or
@@ -325,6 +325,8 @@ export interface StatusReport {
   readonly tls?: TlsReport;
   /** Also added by the process: the path of this witness's file, if that lists none of the other witnesses. */
   readonly loneFile?: string;
+  /** Likewise: the groups that have no fence only because the stored text does not state one. Absent: none. */
+  readonly unstatedFences?: readonly string[];
   /** Likewise: this witness, and the witnesses and agents connected to it. */
   readonly runtimes?: readonly RuntimeReport[];
   /** Absent: the configuration has no `notify`. */

@@ -118,8 +118,8 @@ export const REFUSAL_CODES = {
     "correct the configuration or what it names; `--despite-trial` if the failure is expected",
   ],
   config_in_files: [
-    "the cluster takes its configuration from the witnesses' files; nothing was done",
-    "change the files, or run [`pointsman config adopt`](operate/changes.md#a-cluster-configured-from-files)",
+    "a restored cluster has not put its new configuration file in force yet; nothing was done",
+    "see why in `pointsman status`",
   ],
 } as const satisfies Record<string, readonly [meaning: string, remedy: string]>;
 

@@ -1,13 +1,13 @@
 /**
  * Changes of the configuration that people make through the cluster (`config apply`), and what is kept of them.
  *
- * A cluster takes its configuration either from the witnesses' files or from `config apply`, never from both: otherwise
- * a forgotten file would undo a change.
+ * A file only founds or restores a cluster. A witness then stores its text (`config_adopt`), and from there on only
+ * `config apply` changes the configuration: otherwise a forgotten file would undo a change.
  */
 import type { ClusterConfig } from "./config.js";
 import type { State } from "./state.js";
 
-/** `files`: a leader replicates its own file when that is newer. `cluster`: only `config apply` changes it. */
+/** `files`: no text is stored yet, and a leader replicates its own file when that is newer. */
 export type ConfigSource = "files" | "cluster";
 
 /** What a person adds to a configuration when applying it. */
@@ -41,7 +41,7 @@ export interface ConfigAdopt {
   readonly kind: "config_adopt";
   readonly source: ConfigSource;
   readonly version: number;
-  /** The text of that version, as in `ConfigChange`; empty when returning to files. */
+  /** The text of that version, as in `ConfigChange`; empty if it is not known, or when returning to files. */
   readonly text: string;
   readonly by: string;
   readonly reason: string;

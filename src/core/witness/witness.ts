@@ -610,10 +610,7 @@ export class Witness {
     this.#observer.detector.reconfigure(config, this.#context.monoMs);
     const { config: own, configHash } = this.#context.options;
     if (hash === configHash || configSourceOf(this.state) === "cluster") return;
-    const remedy =
-      own.version === config.version
-        ? "two files share one version: raise `version` in the correct one"
-        : "put the same file at every witness";
+    const remedy = "if the file is right, put it in force with `pointsman config apply`";
     const message = `the replicated configuration is version ${config.version}, this witness's file is version ${own.version} with different content: ${remedy}`;
     this.#context.warn("config_differs", message);
   }

@@ -1,14 +1,21 @@
 /** A key, its certificate and the trusted authorities: read from files, and accepted only if they match. */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
+import type { TlsConfig } from "../../core/model/access.js";
 import { TLS_FILE_BYTES_MAX } from "../limits/files.js";
 import { authorityName, chainOf } from "./chain.js";
 import { type Identity, type Trust, UNSIGNED, verifyCertificate } from "./verify.js";
 
 /** The default directory for the files of witnesses and agents. */
 export const TLS_DIRECTORY = "/etc/pointsman/tls";
+
+/** A machine's TLS settings when only the mode is known. */
+export function usualTls(mode: TlsConfig["mode"]): Omit<TlsConfig, "metrics"> {
+  return { mode, directory: TLS_DIRECTORY, expired: "accept" };
+}
 
 /** The three parts: their texts in PEM, or their paths. */
 export interface Parts {

@@ -20,7 +20,7 @@ import {
   watchQuery,
 } from "./requests.js";
 import { type Answer, answerCodec, backupChunk, historyPage, watchMessage } from "./wire.js";
-import { configAdoption, configProposal, configQuery, configReport, configTrial } from "./wire-config.js";
+import { configProposal, configQuery, configReport, configTrial } from "./wire-config.js";
 import { joinDelivery, joinRequest, relayJoinRequest } from "./wire-join.js";
 import { leavePreview, leaveQuery } from "./wire-leave.js";
 import { notifyTestReport } from "./wire-notify.js";
@@ -78,7 +78,6 @@ const ROWS = {
   GetConfig: read("viewer", configQuery, configReport),
   TryConfig: read("admin", configProposal, configTrial),
   ApplyConfig: write("admin", configProposal),
-  AdoptConfig: write("admin", configAdoption),
   PlanLeave: read("admin", leaveQuery, leavePreview),
   RelayJoin: read("admin", relayJoinRequest, joinDelivery),
   // The caller has no certificate yet; witness/admin/join-relay.ts checks its invitation.

@@ -18,7 +18,6 @@ import {
   message,
   millis,
   nullable,
-  oneOf,
   optional,
   string,
   wireObject,
@@ -67,10 +66,8 @@ export interface ConfigProposal extends Author {
   readonly despiteTrial: boolean;
   /** Apply it even if an effect `interrupts`. Absent: it is applied, with a warning. */
   readonly allowInterruption?: boolean;
-}
-
-export interface ConfigAdoption extends Author {
-  readonly source: ConfigSource;
+  /** The document is a stored one with changes, so a `tls` or `fence` that it lacks keeps its stored meaning. */
+  readonly isEdit?: boolean;
 }
 
 /** An error or a warning of `config check`. Line and column count from 1; 0: not known. */
@@ -130,7 +127,6 @@ export interface ConfigBackend {
   get(query: ConfigQuery, signal: AbortSignal): Promise<ConfigReport | Refusal>;
   try(proposal: ConfigProposal, signal: AbortSignal): Promise<ConfigTrial | Refusal>;
   apply(proposal: ConfigProposal, signal: AbortSignal): Promise<AdminResponse>;
-  adopt(adoption: ConfigAdoption, signal: AbortSignal): Promise<AdminResponse>;
 }
 
 const SOURCES = ["files", "cluster"] as const;
@@ -166,17 +162,13 @@ export const configProposal = message<Omit<ConfigProposal, "document">>({
   baseVersion: nullable(count),
   despiteTrial: flag,
   allowInterruption: optional(flag),
+  isEdit: optional(flag),
   ...AUTHOR_FIELDS,
 });
 
 /** Any message of the stream. */
 export const documentPiece = message<{ readonly document: Uint8Array | undefined }>({
   document: optional(bytes()),
-});
-
-export const configAdoption = message<ConfigAdoption>({
-  source: oneOf(SOURCES, "CONFIG_SOURCE"),
-  ...AUTHOR_FIELDS,
 });
 
 const problems = list(

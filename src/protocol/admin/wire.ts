@@ -360,6 +360,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   groups: list(groupReport),
   tls: optional(tlsReport),
   loneFile: optional(string),
+  unstatedFences: missingIfEmpty(list(string)),
   runtimes: missingIfEmpty(
     list(message<RuntimeReport>({ name: string, node: string, nghttp2: optional(string) })),
   ),

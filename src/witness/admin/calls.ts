@@ -148,9 +148,6 @@ export class AdminCalls {
       GetConfig: this.#decoding("GetConfig", config.get),
       TryConfig: this.#handler("TryConfig", (call, signal, { name }) => config.try(call, signal, name)),
       ApplyConfig: this.#handler("ApplyConfig", (call, signal, { name }) => config.apply(call, signal, name)),
-      AdoptConfig: this.#handler("AdoptConfig", (call, signal, { name }) =>
-        config.adopt(call.request, signal, name),
-      ),
       RelayJoin: this.#handler("RelayJoin", (call, signal) => relay.relay(call.request, signal)),
       Join: this.#handler("Join", (call, signal) => relay.join(call.request, call.getPeer(), signal)),
       Watch: (call) => this.#watch(call),

@@ -8,7 +8,6 @@ import {
   type ConfigBackend,
   type ConfigProposal,
   type ConfigTrial,
-  configAdoption,
   configProposal,
   documentPiece,
 } from "../../protocol/admin/wire-config.js";
@@ -26,7 +25,6 @@ export interface ConfigCalls {
   readonly get: ConfigBackend["get"];
   readonly try: ConfigCall<AsyncIterable<WireObject>, ConfigTrial>;
   readonly apply: ConfigCall<AsyncIterable<WireObject>, AdminResponse>;
-  readonly adopt: ConfigCall<WireObject, AdminResponse>;
 }
 
 const NO_BACKEND = refuse("not_ready", "this server does not store a configuration");
@@ -50,11 +48,6 @@ export function configCalls(
     async apply(stream, signal, caller) {
       const proposal = await proposalOf(stream, signal, caller);
       return isRefusal(proposal) ? proposal : (backend?.apply(proposal, signal) ?? NO_BACKEND);
-    },
-    async adopt(wire, signal, caller) {
-      const read = refusalOfCaller(caller, isOpen) ?? readQuery(configAdoption, wire);
-      if (isRefusal(read)) return read;
-      return backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal) ?? NO_BACKEND;
     },
   };
 }

@@ -24,7 +24,8 @@ import type { Logins } from "../../io/tls/logins.js";
 import type { Transport } from "../../protocol/transport/transport.js";
 import { NODE_VERSIONS } from "../../protocol/transport/wire/frame.js";
 import { reportTls } from "../../runtime/tls.js";
-import type { LoneFile } from "../config/lone-file.js";
+import type { OwnFile } from "../config/own-file.js";
+import type { UnstatedFences } from "../config/unstated-fences.js";
 import { checkPlan, checkSwitchover, type SwitchoverPreflight } from "../preflight/switchover.js";
 import type { Runtime } from "../runtime.js";
 import type { Drivers } from "../world.js";
@@ -41,7 +42,8 @@ export interface PipelineParts {
   readonly preflight: SwitchoverPreflight;
   readonly leaderMembers: LeaderMembers;
   /** Null: this witness has no configuration file. */
-  readonly loneFile: Pick<LoneFile, "path"> | null;
+  readonly ownFile: Pick<OwnFile, "lonePath" | "isEdited"> | null;
+  readonly unstatedFences: Pick<UnstatedFences, "groups">;
 }
 
 /** Maximum number of forwarded requests that are remembered. */
@@ -116,7 +118,7 @@ function revocationFacts({ runtime, logins, drivers: { transport } }: PipelinePa
 /** Adds the state of TLS to a status, that of the file, and the runtimes, because the core knows none of these. */
 export function withTls(
   response: AdminResponse,
-  { config, logins, drivers, runtime, loneFile }: PipelineParts,
+  { config, logins, drivers, runtime, ownFile, unstatedFences }: PipelineParts,
 ): AdminResponse {
   if (response.kind !== "status") return response;
   const machines = drivers.transport.machines();
@@ -132,7 +134,9 @@ export function withTls(
       ...response.status,
       tls: reportTls(config, logins, machines, runtime.state().config ?? config),
       runtimes: [...runtimes.values()],
-      ...(loneFile?.path !== undefined && { loneFile: loneFile.path }),
+      configDiffers: response.status.configDiffers || ownFile?.isEdited === true,
+      ...(ownFile?.lonePath !== undefined && { loneFile: ownFile.lonePath }),
+      ...(unstatedFences.groups.length > 0 && { unstatedFences: unstatedFences.groups }),
     },
   };
 }

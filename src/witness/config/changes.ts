@@ -3,8 +3,9 @@
  * it, works out what it would do to the services, and only then submits it to the core.
  */
 
-import type { ConfigResult } from "../../config/config.js";
+import type { AcceptedConfig, ConfigResult } from "../../config/config.js";
 import { differencesOf, summarize } from "../../config/difference.js";
+import { withModesInForce, withTlsInForce } from "../../config/inherit.js";
 import { parseInChild } from "../../config/load-in-child.js";
 import { packText, unpackText, withVersionLine } from "../../config/stored-text.js";
 import { assert } from "../../core/base/assert.js";
@@ -12,22 +13,21 @@ import { type AdminResponse, type ConfigWrite, type Refusal, refuse } from "../.
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
 import { describeNoSync } from "../../core/model/database/text.js";
-import { lookup } from "../../core/model/group.js";
+import { lookup, runningPlan } from "../../core/model/group.js";
 import type { Discovery } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
 import type { SessionKey } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status/status-filter.js";
 import { newConfigRefusal } from "../../core/state-machine/apply-config.js";
-import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-versions.js";
+import { changeRefusal } from "../../core/state-machine/config-versions.js";
 import { recall } from "../../core/state-machine/sessions.js";
 import { withAwaitedVoters } from "../../core/state-machine/takeover.js";
 import { responseOf } from "../../core/witness/requests/pending-requests.js";
-import { withDeadline } from "../../io/deadline.js";
+import { abortAfter, withDeadline } from "../../io/deadline.js";
 import { FRAME_BYTES_MAX, TRIALS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
 import { isRefusal } from "../../protocol/admin/requests.js";
 import type {
-  ConfigAdoption,
   ConfigBackend,
   ConfigProposal,
   ConfigQuery,
@@ -68,6 +68,7 @@ export interface ChangesOptions {
 interface Prepared {
   readonly document: string;
   readonly baseVersion: number;
+  readonly isEdit: boolean;
   readonly read: ConfigResult;
   /** Null: it has not been tried. */
   results: TrialResults | null;
@@ -81,6 +82,8 @@ const ENVELOPE_BYTES = 64 * 1024;
 /** The time for looking up the names of all groups. Together with the trial, it has to fit into one call. Unit: ms. */
 const LOOK_MS = 10_000;
 const CONCURRENT_LOOKUPS = 8;
+/** Maximum wait for the leader to store the founding file. Unit: ms. */
+const STORE_MS = 5000;
 
 export class ConfigChanges implements ConfigBackend {
   readonly #options: ChangesOptions;
@@ -104,7 +107,7 @@ export class ConfigChanges implements ConfigBackend {
       witness: self,
       version: config.version,
       source: configSourceOf(state),
-      versions: configVersions.map(({ text, ...rest }) => ({ ...rest, hasDocument: text !== null })),
+      versions: configVersions.map(({ text, ...rest }) => ({ ...rest, hasDocument: Boolean(text) })),
       witnesses: await versions.ofAll(),
       outdated: Object.values(state.groups)
         .filter((group) => siteToUpdate(group) !== null)
@@ -131,7 +134,7 @@ export class ConfigChanges implements ConfigBackend {
     const state = await this.#stateNow(true, signal);
     if (isRefusal(state)) return state;
     const early =
-      this.#answerOf(session) ?? changeRefusal(state, proposal.baseVersion ?? state.config.version);
+      this.#answerOf(session) ?? this.#changeRefusal(state, proposal.baseVersion ?? state.config.version);
     if (early !== null) return early;
     const evaluated = await this.#evaluate(state, proposal, signal);
     if (isRefusal(evaluated)) return evaluated;
@@ -153,6 +156,7 @@ export class ConfigChanges implements ConfigBackend {
         "invalid",
         "the configuration is too large, counting both its text and its settings: split the groups between clusters",
       );
+    if (configSourceOf(state) === "files") await this.#store(state, signal);
     const answer = await this.#write(
       { kind: "config_apply", config: read.config, hash: read.hash, change },
       session,
@@ -164,25 +168,38 @@ export class ConfigChanges implements ConfigBackend {
       : answer;
   }
 
-  async adopt({ source, by, reason, session }: ConfigAdoption, signal: AbortSignal): Promise<AdminResponse> {
-    const state = await this.#stateNow(true, signal);
-    if (isRefusal(state)) return state;
+  /**
+   * Has the cluster store this witness's file, if that is the one that founded it. Every witness calls this until one
+   * has succeeded, because the leader's file may have been edited since.
+   */
+  async storeFoundingFile(): Promise<void> {
+    const { runtime, own } = this.#options;
+    const { config, ...state } = runtime.state();
+    if (config === null || configSourceOf(state) === "cluster" || own?.config.version !== config.version)
+      return;
+    if (this.#documentOf({ ...state, config }, config.version) !== null)
+      await this.#store({ ...state, config }, abortAfter(STORE_MS));
+  }
+
+  /** Ends the founding, with the text in force if this witness has it. A refusal shows in what follows. */
+  async #store(state: Configured, signal: AbortSignal): Promise<void> {
     const { version } = state.config;
-    const write = { kind: "config_adopt", source, version, text: "", by, reason } as const;
-    const early = this.#answerOf(session) ?? adoptRefusal(state, write);
-    if (early !== null) return early;
-    if (source === "files") return this.#write(write, session, signal);
     const document = this.#documentOf(state, version);
-    if (document === null)
-      return refuse(
-        "config_conflict",
-        `the file of ${this.#options.self} is not the configuration in force (version ${version}): ask a witness that has it, or put the same file at every witness first`,
-      );
-    // From now on each witness runs only what it allows, so all of them have to allow what is in force.
-    const results = await this.#options.trials.everywhere(state.config);
-    const refusal = refusalOfItems(itemsOf(state, state.config, results), true);
-    if (refusal !== null) return refuse(refusal.code, refusal.message);
-    return this.#write({ ...write, text: packText(document) }, session, signal);
+    const text = document === null ? "" : packText(document);
+    const author = { by: this.#options.self, reason: "its file is stored" };
+    await this.#ask({ kind: "config_adopt", source: "cluster", version, text, ...author }, signal);
+  }
+
+  /** Like `changeRefusal`, but `apply` ends the founding itself, unless a restored cluster still awaits its file. */
+  #changeRefusal(state: Configured, base: number): Refusal | null {
+    const { self, own } = this.#options;
+    const version = own?.config.version ?? 0;
+    if (configSourceOf(state) === "cluster" || version <= state.config.version)
+      return changeRefusal({ ...state, configSource: "cluster" }, base);
+    return refuse(
+      "config_in_files",
+      `the file of ${self}, version ${version}, is not in force yet: \`pointsman status\` says why`,
+    );
   }
 
   async #stateNow(linearizable: boolean, signal: AbortSignal): Promise<Configured | Refusal> {
@@ -237,7 +254,7 @@ export class ConfigChanges implements ConfigBackend {
       return refuse("busy", "other configurations are being tried; try again");
     this.#preparing++;
     try {
-      const prepared = await this.#prepare(proposal.document, state.config.version);
+      const prepared = await this.#prepare(proposal, state);
       const trial = await this.#trialOf(state, prepared, proposal, signal);
       return isRefusal(trial) ? trial : { trial, read: prepared.read };
     } finally {
@@ -245,11 +262,16 @@ export class ConfigChanges implements ConfigBackend {
     }
   }
 
-  async #prepare(document: string, baseVersion: number): Promise<Prepared> {
-    if (this.#prepared?.document === document && this.#prepared.baseVersion === baseVersion)
-      return this.#prepared;
-    const read = await parseInChild("change", document, "the configuration", { version: baseVersion + 1 });
-    this.#prepared = { document, baseVersion, read, results: null };
+  async #prepare({ document, isEdit = false }: ConfigProposal, state: Configured): Promise<Prepared> {
+    const { version: baseVersion } = state.config;
+    const last = this.#prepared;
+    if (last?.document === document && last.baseVersion === baseVersion && last.isEdit === isEdit)
+      return last;
+    const written = await parseInChild(isEdit ? "edit" : "change", document, "the configuration", {
+      version: baseVersion + 1,
+    });
+    const read = written.kind === "refused" ? written : meaningOf(written, isEdit, state);
+    this.#prepared = { document, baseVersion, isEdit, read, results: null };
     this.#keep();
     return this.#prepared;
   }
@@ -315,7 +337,7 @@ export class ConfigChanges implements ConfigBackend {
     if (effects !== undefined && isRefusal(effects)) return effects;
     const refusal =
       refusalOfItems(items, proposal.despiteTrial) ??
-      changeRefusal(state, proposal.baseVersion ?? baseVersion) ??
+      this.#changeRefusal(state, proposal.baseVersion ?? baseVersion) ??
       (proposal.allowInterruption === false ? refusalOfEffects(effects ?? []) : null);
     const silent = [...results].flatMap(([witness, findings]) => (findings === null ? [witness] : []));
     return {
@@ -365,6 +387,14 @@ export class ConfigChanges implements ConfigBackend {
     const looks = await lookUpNames({ before, after }, this.#options.look);
     return effectsOf({ before, after }, { nowMs, agents, looks, ...outlookOfTrial(results) });
   }
+}
+
+function meaningOf(read: AcceptedConfig, isEdit: boolean, { config, groups }: Configured): AcceptedConfig {
+  const hasHadPrimary = (id: string): boolean => {
+    const group = lookup(groups, id);
+    return group !== undefined && (group.ticket.site !== null || runningPlan(group) !== null);
+  };
+  return withModesInForce(isEdit ? withTlsInForce(read, config) : read, config, hasHadPrimary);
 }
 
 function outlookOfTrial(results: TrialResults): Pick<Outlook, "tried" | "canSwitch"> {

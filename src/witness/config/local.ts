@@ -4,13 +4,13 @@ import { parseInChild } from "../../config/load-in-child.js";
 import type { LocalConfig, LocalConfigResult } from "../../config/local-file.js";
 import { isMissing, readConfigText } from "../../config/read-file.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { configSourceOf } from "../../core/model/config-change.js";
 import type { State } from "../../core/model/state.js";
 import { Allowance, type AllowLists } from "../../io/allow/allowance.js";
 import type { Guard } from "../../io/allow/guard.js";
 import { type Use, usesIn } from "../../io/allow/uses.js";
 import type { Log } from "../../io/log/log.js";
 import { formatProblem } from "../../schema/problem.js";
+import type { OwnFile } from "./own-file.js";
 
 /** The path used without `--local`: next to the configuration, so that allow lists can be added without a restart. */
 export function defaultLocalFile(configFile: string): string {
@@ -41,7 +41,10 @@ const ABSENT: LocalConfigResult = { kind: "accepted", config: { allow: null } };
 
 export class LocalRules implements Guard {
   readonly #file: LocalFile;
-  readonly #own: readonly Use[];
+  readonly #ownFile: Pick<OwnFile, "read"> | null;
+  readonly #atStart: readonly Use[];
+  /** The configuration file as it was last read without errors. */
+  #own: ClusterConfig | null;
   readonly #state: () => State | null;
   readonly #log: Log;
   #local: LocalConfig;
@@ -52,21 +55,25 @@ export class LocalRules implements Guard {
   /** The destination of each secret in the configurations seen so far. */
   readonly #secrets = new WeakMap<object, Use>();
 
-  /** `own`: this witness's configuration file, or null. `state`: null until the disk is read. */
+  /** `own`: this witness's configuration file at the start, or null. `state`: null until the disk is read. */
   constructor(
     file: LocalFile,
     first: LocalConfig,
     own: ClusterConfig | null,
     state: () => State | null,
     log: Log,
+    ownFile: Pick<OwnFile, "read"> | null = null,
   ) {
     this.#file = file;
-    this.#own = own === null ? [] : usesIn(own);
+    this.#ownFile = ownFile;
+    this.#own = own;
+    this.#atStart = own === null ? [] : usesIn(own);
+    for (const use of this.#atStart) if (use.kind === "secret") this.#secrets.set(use.ref, use);
     this.#state = state;
     this.#log = log;
     this.#local = first;
     this.#lists = first.allow;
-    this.#allowance = new Allowance(first.allow, this.#own, file.path);
+    this.#allowance = new Allowance(first.allow, this.#atStart, file.path);
   }
 
   /** The file as it was last read without errors. */
@@ -74,7 +81,7 @@ export class LocalRules implements Guard {
     return this.#local;
   }
 
-  /** Reloads the allow lists from the file. If it has errors, the old lists stay in use. Never rejects. */
+  /** Reloads what both files allow. If one has errors, its former contents stay in use. Never rejects. */
   async refresh(): Promise<void> {
     const read = await this.#file.read();
     const problem = read.kind === "refused" ? read.errors.map(formatProblem).join(" ") : "";
@@ -82,10 +89,16 @@ export class LocalRules implements Guard {
       this.#log.error({ code: "local_file" }, `the previous allow lists stay in use: ${problem}`);
     this.#problem = problem;
     if (read.kind === "accepted") this.#local = read.config;
-    if (read.kind === "refused" || read.config.allow === this.#lists) return;
-    this.#lists = read.config.allow;
-    this.#allowance = new Allowance(this.#lists, this.#own, this.#file.path);
-    this.#log.info({ file: this.#file.path }, "the allow lists in the local file have changed");
+    const edited = await this.#ownFile?.read();
+    const own = edited?.kind === "accepted" ? edited.config : this.#own;
+    const lists = this.#local.allow;
+    if (lists === this.#lists && own === this.#own) return;
+    if (lists !== this.#lists)
+      this.#log.info({ file: this.#file.path }, "the allow lists in the local file have changed");
+    [this.#lists, this.#own] = [lists, own];
+    // What the file named at the start stays allowed, since the edit may not be applied yet.
+    const uses = [...this.#atStart, ...(own === null ? [] : usesIn(own))];
+    this.#allowance = new Allowance(lists, uses, this.#file.path);
     this.warnOfForbidden();
   }
 
@@ -104,30 +117,20 @@ export class LocalRules implements Guard {
   /** Logs the parts of the current configuration that this witness forbids. */
   warnOfForbidden(): void {
     const config = this.#state()?.config ?? null;
-    if (config === null || !this.#isEnforced) return;
+    if (config === null) return;
     for (const refusal of this.forbiddenIn(config).slice(0, 10))
       this.#log.error({ code: "config_forbidden" }, refusal);
   }
 
   ofCommand(command: readonly string[]): string | null {
-    return this.#isEnforced ? this.#allowance.refusalOf({ kind: "program", command }) : null;
+    return this.#allowance.refusalOf({ kind: "program", command });
   }
 
   ofSecret(ref: object): string | null {
-    if (!this.#isEnforced) return null;
     if (!this.#secrets.has(ref)) this.forbiddenIn(this.#state()?.config ?? {});
     const use = this.#secrets.get(ref);
     return use === undefined
       ? "it is not known where this secret would be sent, so it is not read"
       : this.#allowance.refusalOf(use);
-  }
-
-  /**
-   * A cluster that has only ever been configured by files, without allow lists, runs whatever the leader's file says.
-   */
-  get #isEnforced(): boolean {
-    const state = this.#state();
-    if (this.#lists !== null || state === null) return this.#lists !== null;
-    return configSourceOf(state) === "cluster" || (state.configVersions?.at(-1)?.text ?? null) !== null;
   }
 }

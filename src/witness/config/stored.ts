@@ -1,30 +1,28 @@
-/** The configuration on a witness's own disk, which it starts with when the cluster stores the configuration. */
+/** The configuration on a witness's own disk, which it starts with once the cluster is founded. */
 import type { ClusterConfig } from "../../core/model/config.js";
 import { configSourceOf } from "../../core/model/config-change.js";
 import { witnessConfigOf } from "../../core/model/members.js";
-import { EMPTY_STATE } from "../../core/model/state.js";
+import { EMPTY_STATE, type State } from "../../core/model/state.js";
 import { replayLog } from "../../core/witness/replica/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
 
+/** The last committed state; empty if the log cannot be replayed, which the core reports. */
+export function storedState({ snapshot, entries, hardState }: StartupState): State {
+  const committed = entries.filter(({ index }) => index <= hardState.commit);
+  const state = replayLog(snapshot?.data ?? EMPTY_STATE, committed);
+  return "error" in state ? EMPTY_STATE : state;
+}
+
 /**
- * The last committed configuration, with `witness` among its witnesses. Null if there is none, if it does not know the
- * witness, or if the witness has a `file` and the cluster is configured by files.
+ * The state's configuration, with `witness` among its witnesses. Null if there is none, if it does not know the
+ * witness, or if the witness has a `file` and the cluster is still being founded or restored from one.
  */
 export function storedConfig(
-  { snapshot, entries, hardState, diskId }: StartupState,
-  witness: string,
+  state: State,
+  { witness, diskId }: { readonly witness: string; readonly diskId: string },
   file: ClusterConfig | null,
 ): { readonly config: ClusterConfig; readonly hash: string } | null {
-  const hasFile = file !== null;
-  const first = snapshot?.data ?? EMPTY_STATE;
-  const committed = entries.filter(({ index }) => index <= hardState.commit);
-  const adopts = ({ data }: (typeof entries)[number]): boolean =>
-    Buffer.from(data.buffer, data.byteOffset, data.length).includes('"config_adopt"');
-  // Avoid replaying the log a second time when it cannot matter.
-  if (hasFile && configSourceOf(first) === "files" && !committed.some(adopts)) return null;
-  const state = replayLog(first, committed);
-  if ("error" in state || state.config === null || (hasFile && configSourceOf(state) === "files"))
-    return null;
+  if (state.config === null || (file !== null && configSourceOf(state) === "files")) return null;
   const { config, configHash: hash, members, history } = state;
   // While a witness is replaced under its own name, two members have that name.
   const named = members.filter((one) => one.witness === witness);

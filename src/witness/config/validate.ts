@@ -106,6 +106,10 @@ export function restartSettings(before: ClusterConfig, after: ClusterConfig): re
 
 /** Why witnesses that have not been restarted yet could not run with `after`; null if they could. */
 export function runningRefusal(before: ClusterConfig, after: ClusterConfig): string | null {
+  if (before.tls === undefined && after.tls?.mode === "require")
+    return "the cluster runs without TLS, which this configuration requires, as does one without `tls`. Restarted witnesses would lose the others: switch TLS on through `tls: { mode: prefer }` (docs/operate/tls.md), or write `tls: off`";
+  if (before.tls?.mode === "require" && after.tls === undefined)
+    return "restarted witnesses would lose the others, and the agents: switch TLS off through `tls: { mode: prefer }` (docs/operate/tls.md)";
   for (const { id, peers } of before.witnesses) {
     const next = after.witnesses.find((witness) => witness.id === id);
     if (next !== undefined && !next.peers.some((address) => peers.includes(address)))

@@ -12,10 +12,11 @@ import { tuneEngineForChange, tuneEngineForProbes } from "../v8-settings.js";
 import type { Drivers } from "../world.js";
 import { type ChangesOptions, ConfigChanges } from "./changes.js";
 import type { LocalRules } from "./local.js";
-import type { LoneFile } from "./lone-file.js";
+import type { OwnFile } from "./own-file.js";
 import type { Started } from "./own-settings.js";
 import { Trials } from "./trials.js";
 import { tryHere } from "./try-here.js";
+import { UnstatedFences } from "./unstated-fences.js";
 import { Versions } from "./versions.js";
 
 /** How often the files and the secrets are reread, besides before each trial. Unit: ms. */
@@ -30,7 +31,7 @@ export function acceptConfigChanges(
     readonly own: ChangesOptions["own"];
     readonly started: Started;
     readonly rules: LocalRules;
-    readonly loneFile: LoneFile | null;
+    readonly ownFile: OwnFile | null;
     readonly runtime: Runtime;
     readonly drivers: Drivers;
   },
@@ -39,16 +40,23 @@ export function acceptConfigChanges(
   readonly onMessage: (from: WitnessId, message: ConfigMessage) => void;
   readonly changes: ConfigChanges;
   readonly trials: Trials;
+  readonly unstatedFences: UnstatedFences;
 } {
   const { self, started, rules, runtime, drivers } = parts;
   const { transport, log } = drivers;
   // Never uninstalled, because steps may still be running during shutdown.
   installGuard(rules);
+  const unstatedFences = new UnstatedFences();
+  const checkTexts = (): void => {
+    void changes.storeFoundingFile();
+    void parts.ownFile?.check(runtime.state().config);
+    void unstatedFences.check(runtime.state());
+  };
   const timer = setInterval(() => {
     void rules.refresh();
     if (!runtime.hasStarted) return;
     void protectSecretsOf(runtime.state().config ?? started.config);
-    void parts.loneFile?.check(runtime.state().config);
+    checkTexts();
   }, READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));
   const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
@@ -59,6 +67,8 @@ export function acceptConfigChanges(
     if (config === null) return;
     void protectSecretsOf(config);
     versions.announce();
+    // The core must not be called while it publishes an event.
+    setImmediate(checkTexts);
     setTimeout(() => {
       rules.warnOfForbidden();
       tuneEngineForProbes(witnessCost(config));
@@ -84,10 +94,13 @@ export function acceptConfigChanges(
       }
     },
   });
+  const look: ChangesOptions["look"] = (group) => drivers.actuator.look(group);
+  const changes = new ConfigChanges({ ...parts, trials, versions, look });
   return {
     onMessage: (from, message) =>
       message.kind === "config_version" ? versions.onMessage(from, message) : trials.onMessage(from, message),
     trials,
-    changes: new ConfigChanges({ ...parts, trials, versions, look: (group) => drivers.actuator.look(group) }),
+    changes,
+    unstatedFences,
   };
 }

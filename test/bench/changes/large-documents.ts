@@ -73,7 +73,7 @@ export function applyLargeDocuments(count: number, timings: Section, probes: Sec
   };
   return withCluster(cluster, async (running) => {
     await running.leader();
-    await until("it is adopted", async () => (await config(running, ["adopt"])).exit === 0);
+    await until("it has a configuration", async () => (await config(running, ["show"])).exit === 0);
     const document = parse(await readFile(running.configFile, "utf8"));
     const strange = Object.fromEntries(Array.from({ length: UNKNOWN_KEYS }, (_, at) => [`k${at}`, 1]));
     const unknownKeys = await timeApply(running, { ...document, ...strange }, 78);

@@ -41,7 +41,12 @@ export function withManyGroups(
   const lines = Array.from({ length: count }, (_, group) => {
     const sites = Object.fromEntries(SITES.map((site) => [site, siteOf(group, site, isLight)]));
     // A long hold-down would make the run wait, and would hide a second move.
-    const section = { holdDown: "1s", sites, ...(isLight ? { stability: "1s" } : { route: [route] }) };
+    const section = {
+      holdDown: "1s",
+      fence: "none",
+      sites,
+      ...(isLight ? { stability: "1s" } : { route: [route] }),
+    };
     const style = { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 } as const;
     return `  ${groupId(group)}: ${stringify(section, style)}`;
   });

@@ -31,7 +31,7 @@ async function checkWith(
   writeFileSync(
     document,
     readFileSync(EXAMPLE, "utf8")
-      .replace("tls: {}", "")
+      .replace("tls: {}", "tls: off")
       .replace("10.0.0.53:53", NAME_SERVER)
       .replaceAll("/etc/pointsman/tsig.key", keyFile),
   );

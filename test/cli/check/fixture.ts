@@ -25,7 +25,10 @@ export const block = (name: string, algorithm: string): string =>
 
 /** The errors of `config check --witness` with this key file. */
 export const errorsWith = async (key: string, user = "root"): Promise<string> => {
-  const path = file("keyed.yaml", changed(["/etc/pointsman/tsig.key", key], ["10.0.0.53", NAME_SERVER]));
+  const path = file(
+    "keyed.yaml",
+    changed(["/etc/pointsman/tsig.key", key], ["10.0.0.53", NAME_SERVER], ["sites:", "tls: off\nsites:"]),
+  );
   const { errors } = await checkConfig(path, { witness: "w-a", probeRtt: false, user });
   return errors.map(({ message }) => message).join("\n");
 };

@@ -7,8 +7,8 @@ import { HEAD } from "./fixture.js";
 test("more targets than witnesses can report on are refused, but start with warnings", () => {
   const targets = Array.from({ length: 256 }, (_, at) => `t${at}: { tcp: h:${at + 1} }`).join(", ");
   const groups = Array.from({ length: 63 }, (_, at) => `  g${at}: *g\n`).join("");
-  const full = `${HEAD}  first: &g { sites: { a: { targets: { ${targets} } } } }\n${groups}`;
-  const over = `${full}  last: { sites: { a: { targets: { t: { tcp: h:1 } } } } }\n`;
+  const full = `${HEAD}  first: &g { fence: none, sites: { a: { targets: { ${targets} } } } }\n${groups}`;
+  const over = `${full}  last: { fence: none, sites: { a: { targets: { t: { tcp: h:1 } } } } }\n`;
   assert.equal(parseConfig(full, "f").kind, "accepted");
   const checked = parseConfig(over, "f");
   assert.ok(checked.kind === "refused");

@@ -21,7 +21,11 @@ const ROUTE = "route: [{ webhook: 'https://api.example' }]";
 
 function documentOf(count: number, more: (at: number) => string): string {
   return (
-    HEAD + Array.from({ length: count }, (_, at) => `  g${at}: { sites: ${SITES}, ${more(at)} }\n`).join("")
+    HEAD +
+    Array.from(
+      { length: count },
+      (_, at) => `  g${at}: { fence: none, sites: ${SITES}, ${more(at)} }\n`,
+    ).join("")
   );
 }
 
@@ -49,9 +53,9 @@ test("the totals count every probe, and the last group waits for all waves befor
   assert.equal(all.groups[7]?.bound.totalMs, ownMs + 5400, "the most important waits for one wave");
 
   const text = renderConfigCheck(all, plain);
-  assert.equal(all.warnings.filter(({ code }) => code === "unfenced").length, 100);
-  assert.equal(text.match(/\[unfenced\]/g)?.length, 1);
-  assert.match(text, /groups\.g0\.fence \(and 99 more places\): nothing stops a cut-off site/);
+  assert.equal(all.warnings.filter(({ code }) => code === "cannot_compare").length, 100);
+  assert.equal(text.match(/\[cannot_compare\]/g)?.length, 1);
+  assert.match(text, /groups\.g0\.route\S* \(and 99 more places\): /);
   assert.match(text, /^group g0 and 98 more: a failover .* other groups .*^group g7: /ms);
   assert.match(text, /takes its 100 groups in 4 waves of 32/);
   const printed = Number(/last group has moved after at most (\d+) s/.exec(text)?.[1]);
@@ -69,7 +73,7 @@ test("groups that all differ do not fill the screen, and the slowest is shown", 
 
 test("an error that many groups have is said once, and hides no other one", async () => {
   for (const count of [20, 300]) {
-    const last = `  last: { sites: ${SITES}, stability: 7 }\n`;
+    const last = `  last: { fence: none, sites: ${SITES}, stability: 7 }\n`;
     const checked = await check(documentOf(count, (at) => `holdDown: ${at + 1}`) + last);
     const [first, second, verdict, ...more] = renderConfigCheck(checked, plain).split("\n");
     assert.ok(first?.includes(`groups.g0.holdDown (and ${count - 1} more groups): `), first);

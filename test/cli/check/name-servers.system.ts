@@ -13,7 +13,7 @@ async function advise(address: string | string[], groups: number): Promise<strin
   const group = (at: number): string => {
     const site = (name: string) =>
       `${name}: { targets: { web: { tcp: h:1 } }, records: { g${at}.${ZONE}: { A: 192.0.2.1 } } }`;
-    return `  g${at}: { sites: { ${site("a")}, ${site("b")} }, route: [{ rfc2136: { zone: ${ZONE}, server: ${JSON.stringify(address)} } }] }`;
+    return `  g${at}: { fence: none, sites: { ${site("a")}, ${site("b")} }, route: [{ rfc2136: { zone: ${ZONE}, server: ${JSON.stringify(address)} } }] }`;
   };
   const text = `cluster: c
 version: 1

@@ -56,10 +56,8 @@ const answers = (port: number, more = "--name api --units none"): string =>
   `127.0.0.50/8 --sites a,b --serving ${A} --standby ${B} --check ${port} ${more}`;
 
 test("add refuses what cannot work, names the remedy, and changes nothing", async (t) => {
-  const { line, ask, shown, wikiPort, client } = await cluster(t);
+  const { line, shown, wikiPort, client } = await cluster(t);
   const port = await listen(t, [A, B]);
-  refused(await run(line(answers(port))), /from files.*config adopt/);
-  succeeded(await ask("config", "adopt"));
   const before = await shown();
   for (const [words, pattern] of [
     [answers(port).replace("/8", "/33"), /with its prefix/],
@@ -81,7 +79,6 @@ test("add refuses what cannot work, names the remedy, and changes nothing", asyn
 
 test("an interrupted add leaves an observed group that cannot be enabled, and continues when repeated", async (t) => {
   const { ask, shown, offered } = await cluster(t);
-  succeeded(await ask("config", "adopt"));
   const port = await listen(t, [A, B]);
   const { offer, ended } = await offered(answers(port, "--name api --units api-worker,api.timer"));
   refused(ended, /To continue: pointsman add 127.0.0.50\/8/);
@@ -105,8 +102,7 @@ test("an interrupted add leaves an observed group that cannot be enabled, and co
 });
 
 test("a database is added without its standby, and only with --loss", async (t) => {
-  const { ask, shown, offered } = await cluster(t);
-  succeeded(await ask("config", "adopt"));
+  const { shown, offered } = await cluster(t);
   const [here, there] = ["127.0.0.3", "127.0.0.4"];
   // PostgreSQL's answer to a request for TLS.
   const port = await listen(t, [here], (socket) => socket.once("data", () => socket.end("N")));
@@ -127,8 +123,7 @@ test("a database is added without its standby, and only with --loss", async (t) 
 });
 
 test("a move to a virtual address is verified there, if that answers", async (t) => {
-  const { ask, shown, offered, client } = await cluster(t);
-  succeeded(await ask("config", "adopt"));
+  const { shown, offered, client } = await cluster(t);
   await offered(answers(await listen(t, [A, B]), "--name new --units none").replace(".50", ".51"));
   assert.equal(parse(await shown()).groups.new.verify, undefined);
 
@@ -148,8 +143,7 @@ test("a move to a virtual address is verified there, if that answers", async (t)
 });
 
 test("a repeated add refuses what it would ignore, and a group that is leaving", async (t) => {
-  const { ask, line, offered, client } = await cluster(t);
-  succeeded(await ask("config", "adopt"));
+  const { line, offered, client } = await cluster(t);
   await offered(answers(await listen(t, [A, B])));
   refused(await run(line("127.0.0.50/8 --units worker --expires 1s")), /without --units.*leave api/);
   refused(await run(line("127.0.0.50/8 --loss none --expires 1s")), /without --loss.*leave api/);
@@ -160,7 +154,6 @@ test("a repeated add refuses what it would ignore, and a group that is leaving",
 
 test("after everything has left, a host keeps its agent's name", async (t) => {
   const { ask, at, line, inviteLine, joinLine, offered } = await cluster(t);
-  succeeded(await ask("config", "adopt"));
   succeeded(await ask("leave", "--all", "--yes"));
   refused(await run(inviteLine("agent", "--site", "a")), /has no group: `pointsman add`/);
   const [here, there] = ["127.0.0.3", "127.0.0.4"];

@@ -59,6 +59,7 @@ sites: [a, b]
 groups:
   shop:
     mode: observe
+    fence: none
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:${service}" } } }
       b: { targets: { web: { tcp: "127.0.0.2:${service}" } } }

@@ -7,11 +7,10 @@ import { call, run, start } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";
 
 test("the first witness founds no second cluster on an empty disk, and can be replaced there", async () => {
-  const { at, client, first, joinWitness, startWitness } = await firstWitness();
+  const { at, first, joinWitness, startWitness } = await firstWitness();
   const [file, dir] = [at("a/pointsman.yaml"), at("a/pointsman-tls")];
   writeFileSync(file, `# Created by \`pointsman init www.example.com\`.\n\n${readFileSync(file, "utf8")}`);
   renameSync(at("ca"), dir);
-  await client.adoptConfig();
   const invite = (machine: string, ...words: string[]) =>
     call(["invite", "witness", ...words, "--dir", dir, "-a", at(machine, "data/admin.sock")]);
   for (const [machine, host] of Object.entries({ b: "127.0.0.2", c: "127.0.0.3" })) {
@@ -30,12 +29,11 @@ test("the first witness founds no second cluster on an empty disk, and can be re
 });
 
 test("a file of the operator's learns the others too, and the witness warns when the old one is put back", async () => {
-  const { at, ask, client, first, invite, joinWitness, startWitness } = await firstWitness();
+  const { at, ask, first, invite, joinWitness, startWitness } = await firstWitness();
   const file = at("a/pointsman.yaml");
   const original = readFileSync(file, "utf8").replace("  w-a:", "  # In the cellar.\n  w-a:");
   writeFileSync(file, original);
   chmodSync(file, 0o640);
-  await client.adoptConfig();
   const elsewhere = await invite("witness", "--name", "w-b");
   await joinWitness("b", "w-b", elsewhere.token, "127.0.0.2");
   assert.match(succeeded(await elsewhere.done), /Copy `witnesses` .* into the configuration file of w-a/);

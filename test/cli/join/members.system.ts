@@ -8,7 +8,6 @@ import { firstWitness, succeeded } from "./fixture.js";
 
 test("a follower gets the members' progress from the leader, and says so when it cannot", async () => {
   const { at, client, first, invite, joinWitness } = await firstWitness();
-  await client.adoptConfig();
   await joinWitness("b", "w-b", (await invite("witness", "--site", "b")).token, "127.0.0.2");
   const address = at("b/data/admin.sock");
   const members = async (): Promise<string> => succeeded(await run(["members", "-a", address]));

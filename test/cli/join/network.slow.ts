@@ -39,7 +39,7 @@ async function machines(t: TestContext, host: string) {
   for (const machine of [1, 2])
     sh(machine, `ip link set six up; ip addr add fd00::${machine}/64 dev six nodad`);
   const group =
-    '{ mode: observe, sites: { a: { targets: { web: { tcp: "10.0.1.1:80" } } }, b: { targets: { web: { http: "http://10.0.2.1:8080/" } } } } }';
+    '{ mode: observe, fence: none, sites: { a: { targets: { web: { tcp: "10.0.1.1:80" } } }, b: { targets: { web: { http: "http://10.0.2.1:8080/" } } } } }';
   mkdirSync(`${folder}/1`);
   writeFileSync(
     `${folder}/1/pointsman.yaml`,
@@ -57,7 +57,6 @@ groups: { shop: ${group}, wiki: ${group} }
   const address = `${folder}/1/data/admin.sock`;
   const client = new AdminClient({ address });
   await until("it leads", async () => (await client.members()).logVersion >= 11);
-  await client.adoptConfig();
   return {
     net,
     folder,
@@ -208,7 +207,9 @@ test("a standby refuses clients at once, while witnesses see it up and the prima
     await obey(at + 1, joining);
     succeeded(await joining.done);
   }
-  succeeded(await run(["enable", "shop", "--yes", "-a", `${folder}/1/data/admin.sock`]));
+  succeeded(
+    await run(["enable", "shop", "--yes", "--despite-warnings", "-a", `${folder}/1/data/admin.sock`]),
+  );
   const knock =
     'net.connect(8080, "10.0.2.1", process.exit).setTimeout(2000, process.exit).on("error", ({ code }) => console.log(code))';
   await until("b refuses", () => net.run(3, process.execPath, ["-e", knock]).includes("ECONNREFUSED"));

@@ -26,6 +26,7 @@ const lab = await firstWitness(
       a: { targets: { web: { tcp: "127.0.0.1:${port}" } } }
       b: { targets: { web: { tcp: "127.0.0.2:${port}" } } }
   blog:
+    fence: none
     mode: hold
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:${port}" } } }
@@ -41,11 +42,6 @@ const validity = { fromWallMs: Date.now(), days: 1 };
 const other = await createAuthority("shop", validity);
 const later = Date.now() + 3_600_000;
 const remote = new AdminClient({ address: `127.0.0.1:${lab.port}`, identity: at("ca/admin-anna.pem") });
-
-test("a cluster that is configured from files is told to adopt its configuration", async () => {
-  refused(await run(inviteLine("witness")), /config adopt.*\[cannot_invite\]/);
-  await client.adoptConfig();
-});
 
 test("invite prints no line that could not work", async () => {
   for (const [words, pattern] of [
@@ -184,7 +180,7 @@ test("agents are listed only when admitted, under their own names, whichever sit
   }
   assert.match(
     await shown(),
-    /version: 3.*agents: \[ web-a \].*agents: \[ web-b \].*fence:\s+agent:\s+requests: 2s/s,
+    /version: 3.*fence:\s+agent:\s+requests: 2s.*agents: \[ web-a \].*agents: \[ web-b \]/s,
   );
   for (const invitation of pending) await invitation.withdraw();
 });

@@ -10,7 +10,6 @@ import { certified, firstWitness, isRevoked, printed, refused, succeeded } from 
 
 const lab = await firstWitness();
 const { at, client, invite, inviteLine } = lab;
-await client.adoptConfig();
 let third: Running;
 
 async function members(): Promise<string> {

@@ -7,7 +7,6 @@ import { certified, firstWitness, isRevoked, refused, succeeded } from "./fixtur
 
 const lab = await firstWitness();
 const { client, invite } = lab;
-await client.adoptConfig();
 
 const members = async (): Promise<string> =>
   (await client.members()).members.map(({ member }) => member.witness).join();

@@ -10,7 +10,6 @@ import { firstWitness, printed, refused, succeeded } from "./fixture.js";
 
 const lab = await firstWitness();
 const { at, client, invite, inviteLine, joinLine, joinWitness } = lab;
-await client.adoptConfig();
 let third: Running;
 
 async function kill({ child, done }: Running): Promise<void> {

@@ -267,7 +267,7 @@ describe("warnings", () => {
     [
       "another file",
       { ...STATUS, configDiffers: true },
-      /file of w1 differs from version 3, which the cluster uses/,
+      /file of w1 has been edited.*pointsman config apply/,
     ],
     [
       "a newer file that is refused",

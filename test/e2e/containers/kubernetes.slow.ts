@@ -158,7 +158,9 @@ test("the example for Kubernetes", { skip: NODE === undefined && "run `.ci/long 
     );
     await sh(atA(GUIDE.with("create role")));
     edit("witness/pointsman.yaml", "fence: agent", "fence: { agent: { promote: 30s } }");
-    edit("witness/pointsman.yaml", "version: 1", "version: 2");
+    await sh(
+      "kubectl --context c exec -i witness-0 -- pointsman config apply - --yes < witness/pointsman.yaml",
+    );
     appendFileSync(join(copy, "a/agent.yaml"), atA(GUIDE.with("promote:")));
     appendFileSync(join(copy, "b/agent.yaml"), "    promote: { exec: [/bin/true] }\n");
     const pod = [

@@ -16,6 +16,7 @@ import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { loadConfigOrThrow } from "../../../src/cli/load-config.js";
 import { createFolder } from "../../../src/cli/setup/tls-folder.js";
+import { AdminClient } from "../../../src/client/admin-client.js";
 import { type AdminConnection, connectAdmin } from "../../../src/client/connection.js";
 import { witnessId } from "../../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, StatusReport } from "../../../src/core/model/admin.js";
@@ -155,12 +156,22 @@ export class Cluster {
     await createFolder(this.tlsFolder, await loadConfigOrThrow(this.configFile), "e2e");
   }
 
-  /** Changes `tls` in the document and raises its version, for the next start of each witness. Null: no TLS. */
+  /** Changes `tls` in the document, and in the cluster if that runs, for the next start of each witness. Null: off. */
   async setTls(mode: "require" | "prefer" | null): Promise<void> {
-    const document = parse(await readFile(this.configFile, "utf8")) as { readonly version: number };
+    const document = parse(await readFile(this.configFile, "utf8")) as object;
     // All witnesses share one document and one file system, so each is started in its own folder.
-    const tls = mode === null ? undefined : { mode, directory: "/proc/self/cwd" };
-    await writeFile(this.configFile, stringify({ ...document, version: document.version + 1, tls }));
+    const tls = mode === null ? "off" : { mode, directory: "/proc/self/cwd" };
+    await writeFile(this.configFile, stringify({ ...document, tls }));
+    if (this.isRunning("w-a")) {
+      const address = join(this.place("w-a").data, "admin.sock");
+      const client = new AdminClient({ address, timeoutMs: PATIENCE_MS });
+      // The trial looks for the certificates in a folder that each witness gets only at its next start.
+      await client.applyConfig({ document: await readFile(this.configFile, "utf8"), despiteTrial: true });
+      await until("every witness has it", async () => {
+        const { version, witnesses } = await client.getConfig();
+        return witnesses.every((one) => one.version === version);
+      });
+    }
     this.#tlsMode = mode;
   }
 

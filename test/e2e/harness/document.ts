@@ -3,6 +3,7 @@
  * for each group the same sites. Tests add to it as plain values; YAML is made of them here.
  */
 import { stringify } from "yaml";
+import { isLoopback } from "../../../src/io/tls/warnings.js";
 import type { Machine } from "./machine.js";
 
 export const WITNESSES = ["w-a", "w-b", "w-c"] as const;
@@ -73,6 +74,7 @@ export function writeDocument(parts: DocumentParts): string {
         { ...siteOf(id), peer, admin, ...(dns === null ? {} : { dns }) },
       ]),
     ),
+    ...(!witnesses.every(({ machine }) => isLoopback(machine.host)) && { tls: "off" }),
     sites: [...SITES],
     // Tests choose who leads, and it stays there.
     leaders: witnesses.map(({ id }) => id),
@@ -82,7 +84,10 @@ export function writeDocument(parts: DocumentParts): string {
     probes: { interval: "200ms", timeout: "2s" },
     ...(witnesses.some(({ dns }) => dns !== null) ? { dns: { zones: { [ZONE]: embedded } } } : {}),
     groups: Object.fromEntries(
-      Object.entries(groups).map(([id, group]) => [id, { sites: sitesOf(id, parts), ...group }]),
+      Object.entries(groups).map(([id, group]) => [
+        id,
+        { sites: sitesOf(id, parts), fence: "none", ...group },
+      ]),
     ),
     ...extra,
   });

@@ -74,7 +74,7 @@ async function change(cluster: Cluster, dig: (group: string) => readonly string[
   let file = await edited(cluster, cluster.configFile, (document) => {
     for (const site of SITES) document.deleteIn(["groups", STILL, "sites", site, "targets", "web"]);
   });
-  await until("it is adopted", async () => (await config(cluster, ["adopt"])).exit === 0);
+  await until("it has a configuration", async () => (await config(cluster, ["show"])).exit === 0);
   assert.equal((await config(cluster, ["apply", file, "--yes"])).exit, 0);
   for (const group of [GROUP, STILL]) await cluster.settled("w-a", "a", group);
   let [isOver, killed, repeated] = [false, 0, 0];

@@ -165,7 +165,7 @@ test("what was applied while a witness was down is not run there, until its list
   const secret = { kind: "file", path: key } as const;
   const route = [{ kind: "webhook", url: "https://api.example.com/", secret, timeoutMs: 1000 }] as const;
   const applied: ClusterConfig = config([group({ route })]);
-  let state: State = { ...EMPTY_STATE, config: applied };
+  const state: State = { ...EMPTY_STATE, config: applied };
   const file = new LocalFile(join(directory, "local.yaml"), true);
   const logged: string[] = [];
   const log = {
@@ -174,9 +174,7 @@ test("what was applied while a witness was down is not run there, until its list
   } as unknown as Log;
   const rules = new LocalRules(file, { allow: null }, null, () => state, log);
   installGuard(rules);
-  await resolveSecret(secret, {}, "text");
 
-  state = { ...state, configSource: "cluster" };
   const prober = createProber();
   const hook = { command: [program], timeoutMs: 20_000 };
   const call = {

@@ -37,7 +37,6 @@ const ROLES: Readonly<Record<string, CallerRole | null>> = {
   GetConfig: "viewer",
   TryConfig: "admin",
   ApplyConfig: "admin",
-  AdoptConfig: "admin",
   ListAccess: "admin",
   GrantAccess: "admin",
   RevokeAccess: "admin",

@@ -40,6 +40,7 @@ groups:
         targets: { web: { tcp: b:1 } }
         records: { www.example.com: { A: 192.0.2.2 }, api.gtm.example.com: { A: 192.0.2.4 } }
 ${groupLines}
+${/^ {4}fence:/m.test(groupLines) ? "" : "    fence: none"}
 `;
   const result = parseConfig(
     changes.reduce((now, [from, to]) => now.replaceAll(from, to), text),
@@ -58,6 +59,7 @@ sites: [a, b]
 groups:
   shop:
     sites: { a: { targets: { web: { tcp: a:1 } } }, b: { targets: { web: { tcp: b:1 } } } }
+    fence: none
     route: ${route}
     verify: { timeout: ${verifyTimeout} }
 `;

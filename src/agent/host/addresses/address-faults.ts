@@ -7,6 +7,7 @@ import type { HostCode } from "../host-error.js";
 import { examineForeign, type ForeignAddress } from "./foreign-addresses.js";
 import { plain } from "./neighbours.js";
 import { type Assignment, assignmentsIn } from "./network-files.js";
+import { isSource, SOURCE_CHANGES } from "./source-address.js";
 
 type AddressFault = readonly [VirtualAddress, HostFault];
 
@@ -82,6 +83,8 @@ export class AddressFaults {
             `somebody else put it on ${one.interface}, and it has not been taken over yet. See the agent's log`,
           );
       } else if (here !== undefined && primary !== null) warn(describeAtStandby(here));
+      else if (here !== undefined && (await isSource(here)))
+        configured.push([one, warning("address_is_source", SOURCE_CHANGES)]);
       const assignment = assignments.get(plain(one.address));
       if (assignment !== undefined && (primary !== null || gated === true))
         configured.push([one, warning("address_configured", describeAssignment(assignment))]);

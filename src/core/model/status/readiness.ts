@@ -41,9 +41,12 @@ export function isDiskFault({ code }: Fault): boolean {
 /** The code of the caution that a server may not listen at the address that moves, or is not meant to. */
 export const LISTEN_CAUTION = "listen_caution";
 
+/** The code of the caution that a host sends from the virtual address, which ends once its agent takes that over. */
+export const ADDRESS_IS_SOURCE = "address_is_source";
+
 /** Whether an agent's finding may be intended. It then counts as a caution, and gives way to real faults. */
 export function isCaution({ code }: Pick<Fault, "code">): boolean {
-  return code === "database_caution" || code === LISTEN_CAUTION;
+  return code === "database_caution" || code === LISTEN_CAUTION || code === ADDRESS_IS_SOURCE;
 }
 
 /** The code of the fault that a standby's database would refuse a login that the primary admits. */

@@ -23,6 +23,7 @@ import type { TargetVerdict } from "../../model/observation.js";
 import { primaryChecks } from "../../model/primary-checks.js";
 import type { State } from "../../model/state.js";
 import {
+  ADDRESS_IS_SOURCE,
   currentFaults,
   type Fault,
   isCaution,
@@ -159,7 +160,8 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
  */
 function whileObserving(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const enabled = asIfEnabled(input);
-  const { to, outage, obstacles, warnings } = readinessOf(state, enabled);
+  const { to, outage, obstacles, warnings, cautions = [] } = readinessOf(state, enabled);
+  const changes = cautions.filter(({ code }) => code === ADDRESS_IS_SOURCE);
   const site = enabled.state.ticket.site ?? "";
   const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
   const unclear = whyServingUnclear(input);
@@ -183,6 +185,7 @@ function whileObserving(state: State, input: PolicyInput, liveStatus?: LiveStatu
       ...warnings.filter(refusesClients),
     ],
     warnings: [],
+    ...(changes.length > 0 && { cautions: changes }),
   };
 }
 

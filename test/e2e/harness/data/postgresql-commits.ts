@@ -111,7 +111,6 @@ const turnedOffAfterFailover: Act = async (scene, { primary, standby }) => {
   await assertWaits(scene, standby, clockMs());
   assert.equal((await scene.report()).group.plan?.status, "done");
   assert.match((await scene.on.command("c", ["status"])).stdout, /COMMITS WAIT/);
-  await scene.pointsman("config", "adopt");
   // Its exit code says that the lost site's witness has not confirmed the change.
   const applied = await scene.on.command("c", ["config", "apply", lenient, "--yes"]);
   assert.match(applied.stdout + applied.stderr, /version 2 is in force/);

@@ -71,9 +71,10 @@ function hostileDocument(document: Section, { lab }: TicketsNetwork): Section {
     groups: {
       ...(document["groups"] as Section),
       // Nothing but answers that no check was made for.
-      services: { sites: sites(() => ({ targets })) },
+      services: { fence: "none", sites: sites(() => ({ targets })) },
       // Healthy itself; its names are at a server that answers garbage, for as long as it is asked.
       names: {
+        fence: "none",
         sites: sites((host) => ({
           targets: { web: { tcp: `${lab.address(HOST[host])}:80` } },
           records: { [`www.${ZONE}`]: { A: `192.0.2.${HOST[host]}` } },

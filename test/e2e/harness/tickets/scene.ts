@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { witnessId } from "../../../../src/core/base/ids.js";
@@ -79,6 +79,12 @@ export interface SceneOptions {
   readonly prepare?: (network: TicketsNetwork, directory: string) => void;
 }
 
+/** The `tls` of a cluster without TLS, for the build that founds it. 0.5.0 does not know `off`. */
+function plainOf({ root }: SceneOptions): "off" | undefined {
+  const founder = root?.() ?? null;
+  return founder === null || existsSync(join(founder, "dist/src/agent/tls-default.js")) ? "off" : undefined;
+}
+
 export class TicketsScene extends Watched {
   readonly cluster: Cluster;
   readonly #options: SceneOptions;
@@ -114,7 +120,7 @@ export class TicketsScene extends Watched {
         tls: options.tls === true,
         startWitnesses: options.agentsInside !== true,
         groups: { [GROUP]: { sites, fence: "agent", holdDown: "1s", stability: "1s", ...options.group } },
-        extra: { timings: options.timings, probes: options.probes },
+        extra: { timings: options.timings, probes: options.probes, tls: plainOf(options) },
         ...(options.environment === undefined ? {} : { environment: options.environment }),
         beforeStart: async ({ configFile }) => {
           if (options.document === undefined) return;
@@ -159,7 +165,8 @@ export class TicketsScene extends Watched {
     const directory = join(this.cluster.directory, `agent-${host}`);
     mkdirSync(directory, { recursive: true });
     const witnesses = Object.fromEntries(this.cluster.witnesses.map(({ id, peer }) => [id, peer]));
-    const parts = { cluster: "e2e", site: host, data: directory, witnesses, groups: { [GROUP]: holds } };
+    const tls = plainOf(this.#options);
+    const parts = { cluster: "e2e", site: host, data: directory, witnesses, tls, groups: { [GROUP]: holds } };
     writeFileSync(this.agentFile(host), stringify(parts));
     writeFileSync(this.#clockFile(host), "+0");
   }
@@ -167,7 +174,8 @@ export class TicketsScene extends Watched {
   /** From its next start the agent treats its folder of certificates as it does the usual directory. */
   showAgentItsFolder(host: HostName): void {
     const directory = join(this.cluster.tlsFolder, `agent-${host}`);
-    appendFileSync(this.agentFile(host), stringify({ tls: { mode: "prefer", directory } }));
+    const parts = parse(readFileSync(this.agentFile(host), "utf8"));
+    writeFileSync(this.agentFile(host), stringify({ ...parts, tls: { mode: "prefer", directory } }));
   }
 
   /** How often the gate of a host was opened, and shut, as its agent tells. */

@@ -43,6 +43,7 @@ witnesses: { w-a: { peer: h:1, admin: h:2 } }
 sites: [a, b]
 groups:
   shop:
+    fence: none
     sites:
       a: { targets: { web: { tcp: a:1 } }, records: { ${WWW}: { ${a} } } }
       b: { targets: { web: { tcp: b:1 } }, records: { ${WWW}: { ${b} } } }

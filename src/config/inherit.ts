@@ -1,0 +1,41 @@
+/**
+ * What a configuration's text takes from the cluster that it is read for. Pure.
+ *
+ * `mode: observe` only says how a group begins, so `enable` does not outdate the file that the group came from. And a
+ * text that a cluster already runs on keeps its meaning, so an upgrade neither switches TLS on nor refuses the text.
+ */
+import { type ClusterConfig, findGroup } from "../core/model/config.js";
+import type { AcceptedConfig } from "./config.js";
+import { hashConfig } from "./hash.js";
+
+/** Groups that the text lets observe get their mode in force. `isEnabled`: false for those that may observe again. */
+export function withModesInForce(
+  read: AcceptedConfig,
+  inForce: ClusterConfig,
+  isEnabled: (group: string) => boolean = () => true,
+): AcceptedConfig {
+  const groups = read.config.groups.map((group) => {
+    const { mode = "observe" } = findGroup(inForce, group.id) ?? {};
+    return group.mode === "observe" && mode !== "observe" && isEnabled(group.id) ? { ...group, mode } : group;
+  });
+  const isSame = groups.every((group, at) => group === read.config.groups[at]);
+  return isSame ? read : withConfig(read, { ...read.config, groups });
+}
+
+/** For a text that the cluster already runs on: without `tls`, it has the setting in force. */
+export function withTlsInForce(read: AcceptedConfig, { tls }: ClusterConfig): AcceptedConfig {
+  if (read.statesTls || read.config.tls === undefined) return read;
+  const { tls: _, ...plain } = read.config;
+  return withConfig(read, tls === undefined ? plain : { ...read.config, tls });
+}
+
+/** The groups that a text leaves without `fence`, which only a start or an edit accepts. */
+export function groupsLackingFence({ warnings }: AcceptedConfig): string[] {
+  return warnings.flatMap(({ code, path: [, group, key] }) =>
+    code === "missing" && key === "fence" ? String(group) : [],
+  );
+}
+
+function withConfig(read: AcceptedConfig, config: ClusterConfig): AcceptedConfig {
+  return { ...read, config, hash: hashConfig(config) };
+}
