@@ -111,7 +111,7 @@ export class Host {
   isScrapped = false;
   /** What this machine alone cannot reach, unlike the rest of its site. */
   cutFrom: "witnesses" | "all" | null = null;
-  /** The groups that the copy of a new cluster's file only observes. A reboot removes it. */
+  /** The groups that the copy of a new cluster's file only observes. The cluster's first answer removes it. */
   founding: readonly string[] = [];
   #boots = 0;
   #isUnable = false;
@@ -404,7 +404,6 @@ export class Host {
     this.isPowered = false;
     this.#boots++;
     this.#proceed = null;
-    this.founding = [];
     for (const manager of this.services.values()) manager.powerOff();
     for (const { database } of this.databases.values()) {
       database.kill();
@@ -412,7 +411,9 @@ export class Host {
     }
     for (const [group, gate] of this.gates) {
       gate.close();
-      gate.isBypassed = this.memory[group]?.ungated === true;
+      gate.isBypassed =
+        this.memory[group]?.ungated === true ||
+        (this.founding.includes(group) && mayStartBypassed(this.memory[group]));
     }
     this.#note = null;
   }
@@ -659,6 +660,7 @@ export class Host {
         // The stop must not begin before this step's other effects are performed.
         return agenda.in(0, () => this.#proceed?.());
       case "publish":
+        if (effect.event.kind === "bypassed" || effect.event.kind === "bypass_ended") this.founding = [];
         return;
     }
   }

@@ -2,12 +2,17 @@
  * Tells an agent that starts before the witnesses of a new cluster which groups they will only observe
  * (docs/internals/protocol.md, H6). It reads a copy of their file, which replaces the leader's consent.
  *
- * The copy is under /run, so no backup has it and no reboot keeps it. The agent removes it once it has an answer.
+ * The copy is laid only once (cli/setup/first-start.ts), and outlasts a reboot. The agent removes it at the cluster's
+ * first answer, and a group cannot be enabled before that. A copy that comes back from a backup does not count.
  */
-import { readFile, rm } from "node:fs/promises";
+import { readFile, rm, stat } from "node:fs/promises";
 import type { AgentConfig } from "../config/agent-file.js";
 import { foundingPath } from "../config/founding-path.js";
 import { knowsNoTicket } from "./epoch-file.js";
+import { markJoining } from "./joining.js";
+
+/** How far apart the two times of a newly written file may be. Unit: ms. */
+const WRITING_MS = 1000;
 
 type Founder = Pick<AgentConfig, "cluster" | "agent" | "dataDir"> & {
   readonly groups: readonly { readonly group: string }[];
@@ -17,14 +22,17 @@ type Founder = Pick<AgentConfig, "cluster" | "agent" | "dataDir"> & {
 export async function observedAtFounding(
   config: Founder,
   warn: (message: string) => void,
-  path: string = foundingPath(config.agent),
 ): Promise<readonly string[]> {
+  const path = foundingPath(config.dataDir);
   const ignore = (why: string): readonly string[] => {
     warn(`${path} is ignored: ${why}`);
     return [];
   };
   try {
     const text = await readFile(path, "utf8");
+    // Restoring a file brings its time of modification back, but only the kernel sets the time of its last change.
+    const { mtimeMs, ctimeMs } = await stat(path);
+    if (ctimeMs > mtimeMs + WRITING_MS) return ignore("it was restored, or its attributes were changed");
     if (!(await knowsNoTicket(config.dataDir, config))) return ignore("this host is not new to the cluster");
     // Agents need the cluster's schema for nothing else.
     const { parseConfig } = await import("../config/config.js");
@@ -40,7 +48,12 @@ export async function observedAtFounding(
   }
 }
 
+/** Lets the units of those groups start at boot, although they are about to be tied to the lease. */
+export async function markFounding(config: Founder, warn: (message: string) => void): Promise<void> {
+  for (const group of await observedAtFounding(config, warn)) await markJoining(config, group, true);
+}
+
 /** Never rejects: once the disk knows of a ticket, a copy that stays is ignored. */
-export function endFounding(agent: string): Promise<void> {
-  return rm(foundingPath(agent), { force: true }).catch(() => undefined);
+export function endFounding(dataDir: string): Promise<void> {
+  return rm(foundingPath(dataDir), { force: true }).catch(() => undefined);
 }

@@ -169,7 +169,7 @@ export async function startAgent(
     const observed = founding.filter(
       (group) => bypassed.includes(group) && lookup(memory, group)?.ungated !== true,
     );
-    if (observed.length === 0) await endFounding(agent);
+    if (observed.length === 0) await endFounding(dataDir);
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const serving = await withServices(found, host.services);
@@ -387,7 +387,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     publish: (event) => {
       logEvent(log, event);
       const isAnswer = event.kind === "bypassed" || event.kind === "bypass_ended";
-      if (isAnswer && parts.observed.includes(event.group)) void endFounding(agent);
+      if (isAnswer && parts.observed.includes(event.group)) void endFounding(config.dataDir);
     },
     halt: (code, reason, thrown, last) => {
       if (thrown === null) log.info({}, reason);

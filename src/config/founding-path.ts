@@ -1,4 +1,4 @@
-/** Where the commands that `init` prints leave the witnesses' file for an agent (src/agent/founding.ts). */
-export function foundingPath(agent: string): string {
-  return `/run/pointsman-agent-${agent}.founding.yaml`;
+/** Where the commands that start a new cluster leave the witnesses' file for an agent (src/agent/founding.ts). */
+export function foundingPath(dataDir: string): string {
+  return `${dataDir}/founding.yaml`;
 }

@@ -1,10 +1,12 @@
 /** Which groups the copy of a new cluster's file lets an agent leave alone. */
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { utimes, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { epochPath } from "../../src/agent/epoch-file.js";
-import { observedAtFounding } from "../../src/agent/founding.js";
+import { markFounding, observedAtFounding } from "../../src/agent/founding.js";
+import { joiningPath } from "../../src/agent/host/systemd/service-deadline.js";
+import { foundingPath } from "../../src/config/founding-path.js";
 import { scratchDirectory } from "../support/directories.js";
 
 const OWNER = { cluster: "acme", agent: "b" };
@@ -32,12 +34,32 @@ const CASES = [
 for (const [name, copy, epochs, expected, warning] of CASES)
   test(`groups left alone with ${name}: ${expected.join(", ") || "none"}`, async (t) => {
     const dataDir = scratchDirectory(t, "founding");
-    const path = join(dataDir, "copy.yaml");
+    const path = foundingPath(dataDir);
     if (copy !== null) await writeFile(path, copy);
     if (epochs !== null) await writeFile(epochPath(dataDir), JSON.stringify({ ...OWNER, ...epochs }));
     const warnings: string[] = [];
     const config = { ...OWNER, dataDir, groups: [{ group: "shop" }, { group: "wiki" }] };
-    const groups = await observedAtFounding(config, (message) => warnings.push(message), path);
+    const groups = await observedAtFounding(config, (message) => warnings.push(message));
     assert.match(warnings.join(), warning);
     assert.deepEqual(groups, expected);
   });
+
+test("a copy that comes back from a backup is ignored", async (t) => {
+  const config = { ...OWNER, dataDir: scratchDirectory(t, "founding"), groups: [{ group: "shop" }] };
+  await writeFile(foundingPath(config.dataDir), COPY);
+  const backedUp = new Date(Date.now() - 60_000);
+  await utimes(foundingPath(config.dataDir), backedUp, backedUp);
+  const warnings: string[] = [];
+  assert.deepEqual(await observedAtFounding(config, (message) => warnings.push(message)), []);
+  assert.match(warnings.join(), /was restored/);
+});
+
+test("only the units of an observed group may start at boot", async (t) => {
+  const dataDir = scratchDirectory(t, "founding");
+  await writeFile(foundingPath(dataDir), COPY);
+  await markFounding({ ...OWNER, dataDir, groups: [{ group: "shop" }, { group: "wiki" }] }, assert.fail);
+  assert.deepEqual(
+    ["shop", "wiki"].map((group) => existsSync(joiningPath(dataDir, group))),
+    [true, false],
+  );
+});

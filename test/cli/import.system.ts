@@ -58,8 +58,15 @@ for (const [saved, text] of [
 ] as const)
   test(`instances, sync groups and checks are imported from a file saved ${saved}`, async (t) => {
     const { run, read } = importText(t, text);
-    const { files, notes } = await run();
+    const { files, notes, commands } = await run();
     const { groups } = parse(read("pointsman.yaml"));
+    assert.deepEqual([groups["vi-1"].mode, groups["vi-2"].mode], ["observe", "observe"]);
+    // Each of the four agents is told that the cluster is new, before it starts.
+    assert.match(
+      commands.join("\n"),
+      /^(ssh (\S+) .*founding.yaml.*\nssh \2 .*--now pointsman-agent.*\n){4}/,
+    );
+    assert.equal(read("first-start/agent-b-2"), read("pointsman.yaml"));
     assert.deepEqual([Object.keys(groups), groups["vi-1"].with], [["vi-1", "vi-2"], ["vi-2"]]);
     assert.deepEqual(groups["vi-1"].sites.a, {
       agents: { any: ["a-1", "a-2"] },

@@ -149,6 +149,11 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     assert.deepEqual(groups.shop.sites.c.records, { "www.example.test": { A: "127.0.0.4" } });
   });
 
+  test("fences a name, unless its service stores nothing", async () => {
+    assert.deepEqual((await written(`www.example.test ${FLAGS}`)).group.fence, { agent: { requests: "2s" } });
+    assert.equal((await written(`www.example.test ${FLAGS} --stateless`)).group.fence, "none");
+  });
+
   test("keeps an alias an alias", async () => {
     const { group } = await written(
       "alias.deep.example.test --standby spare.example.test --key-file good.key",
@@ -165,7 +170,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
   });
 
   test("fences a virtual address with agents, and checks it as a client", async () => {
-    const { group } = await written("127.0.0.4/24 --addresses 127.0.0.2,127.0.0.9 --despite-checks");
+    const { group } = await written("127.0.0.4/24 --serving 127.0.0.2 --standby 127.0.0.9 --despite-checks");
     assert.deepEqual(
       [group.fence, group.client, group.route],
       [{ agent: { requests: "2s" } }, { http: "http://127.0.0.4/" }, undefined],
@@ -185,14 +190,14 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     for (const [words, expected] of [
       ["www.example.test", /--standby <addresses> is missing/],
       [`www.example.test ${FLAGS} --host 10.9.9.9`, /not an address of this machine/],
-      ["www.example.test --addresses 127.0.0.3,127.0.0.4", /none of the sites/],
-      [`www.example.test ${FLAGS} --sites a,b,c`, /--addresses <a,b> is missing .*site c/],
-      ["www.example.test --sites a,b,c --addresses 127.0.0.2,127.0.0.3", /Give 3 values/],
+      ["www.example.test --serving 127.0.0.3 --standby 127.0.0.4", /none of the sites/],
+      [`www.example.test ${FLAGS} --sites a,b,c`, /--standby <addresses> is missing .*site c/],
+      ["www.example.test --serving 10.0.1.1", /serves at site a .*CA's key.*tie-breaker.*--dir/],
+      ["www.example.test --sites a,b,c --standby 127.0.0.4 --standby 127.0.0.4", /Site b has that/],
       [
-        "www.example.test --sites a,b,c --addresses 127.0.0.2,127.0.0.3,127.0.0.4 --standby 127.0.0.4",
-        /Site b has that/,
+        "127.0.0.9/24 --sites a,b,c --serving 127.0.0.2 --standby 127.0.0.3 --standby 127.0.0.4 --site none",
+        /one of a, b, c/,
       ],
-      ["127.0.0.9/24 --sites a,b,c --addresses 127.0.0.2,127.0.0.3,127.0.0.4 --site none", /one of a, b, c/],
       ["many.example.test --standby 127.0.0.4", /points to both sites/],
       [`x.wild.example.test ${FLAGS}`, /wildcard/],
       [`used.example.test ${FLAGS}`, /^pointsman: another cluster.*_pointsman.used.example.test TXT/m],
@@ -215,6 +220,8 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
       "reader.key",
       "good.key",
       "shop",
+      "",
+      "worker",
       "",
       "10.0.1.1",
     ];
@@ -245,7 +252,8 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     const witness = spawn("sh", "-c", WAITING.exec(again.output)?.[1]?.replace(/.* -- /, "") ?? "");
     await until("init ends", () => again.exit !== undefined);
     assert.equal(again.exit, 0, again.output);
-    assert.match(again.output, /invite witness --site b/);
+    assert.match(again.output, /invite witness --site b.*invite agent --site a.*invite agent --site b/s);
+    assert.match(readFileSync(etc("pointsman.yaml"), "utf8"), /agent: \{ requests: 2s, stop: 20s \}/);
     assert.match((await sh("pointsman config history")).output, /changed with `pointsman config apply`/);
     const check = await sh("pointsman config check /etc/pointsman/pointsman.yaml --witness w-a --json");
     const { errors, warnings } = JSON.parse(check.output);

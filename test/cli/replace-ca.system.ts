@@ -13,9 +13,8 @@ import {
 import { createAuthority } from "../../src/io/tls/issue.js";
 import { DAY_MS, formatDate, verifyCertificate } from "../../src/io/tls/verify.js";
 import { run as runCommand } from "./command.js";
-import { folder, INIT } from "./setup-fixture.js";
+import { FOR_ADDRESS, folder } from "./setup-fixture.js";
 
-const SETUP = `${INIT} --move 10.50.0.10/24`;
 const NOBODY = "--address ./admin.sock --timeout 100ms";
 
 async function credentials(): Promise<Credentials[]> {
@@ -40,7 +39,7 @@ function accepts(judges: readonly Credentials[], others: readonly Credentials[])
 
 test("neighbouring stages accept each other, also after a renewal, and a repeated stage changes nothing", async (t) => {
   const { run, read } = folder(t);
-  await run(SETUP);
+  await run(FOR_ADDRESS);
   const [first, key] = [await credentials(), read("pointsman-tls/ca.key")];
   let before = first;
   for (const stage of ["trust", "issue", "finish"]) {
@@ -73,7 +72,7 @@ test("neighbouring stages accept each other, also after a renewal, and a repeate
 
 test("no stage is skipped or entered unchecked, a lost key is no obstacle, and an interrupted stage is completed", async (t) => {
   const { run } = folder(t);
-  await run(SETUP);
+  await run(FOR_ADDRESS);
   const first = await credentials();
   rmSync("pointsman-tls/ca.key");
   assert.match(await run("tls replace-ca issue --force", 2), /replace-ca trust/);

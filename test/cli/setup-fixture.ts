@@ -6,8 +6,14 @@ import type { TestContext } from "node:test";
 import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { run as runCommand, start } from "./command.js";
 
-export const INIT =
-  "init --cluster shop --admin anna --witnesses 10.1.0.5,2001:db8::5,cloud.example.net --services http://10.1.0.10/health,10.2.0.10:5432";
+/** Contacts nothing. */
+export const FILES =
+  "--cluster shop --admin anna --despite-checks --witnesses 10.1.0.5,2001:db8::5,cloud.example.net";
+export const SITES = "--serving 10.1.0.10 --standby 10.2.0.10";
+export const FOR_ADDRESS = `init 10.50.0.10/24 ${FILES} ${SITES} --check 8080`;
+export const FOR_NAME = `init www.example.com ${FILES} ${SITES} --check 8080 --name-server 10.0.0.53`;
+/** Needs no DNS key. */
+export const FOR_OWN_ZONE = FOR_NAME.replace("10.0.0.53", "witnesses");
 
 /** Moves this process into an empty folder until the test ends. */
 export function folder(t: TestContext) {

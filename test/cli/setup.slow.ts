@@ -6,19 +6,10 @@ import { folder } from "./setup-fixture.js";
 
 test("answers on the standard input do what flags do", async (t) => {
   const { at, run, read } = folder(t);
-  const typed = [
-    "Shop",
-    "lyon, paris",
-    "10.1.0.5 10.2.0.5 192.0.2.77",
-    "10.1.0.10:80,10.2.0.10:80",
-    "www.example.com.",
-    "",
-    "10.0.0.53",
-    "",
-  ];
-  await run("init", 0, typed.join("\r\n"));
+  const files = "init --witnesses 10.1.0.5,10.2.0.5,192.0.2.77 --sites lyon,paris --despite-checks";
+  await run(files, 0, ["www.example.com.", "10.0.0.53", "10.1.0.10", "80", "10.2.0.10", "Shop"].join("\r\n"));
   await run(
-    "init --out flags --cluster shop --sites lyon,paris --witnesses 10.1.0.5,10.2.0.5,192.0.2.77 --services 10.1.0.10:80,10.2.0.10:80 --move www.example.com --name-server 10.0.0.53",
+    `${files} www.example.com --out flags --cluster shop --serving 10.1.0.10 --standby 10.2.0.10 --check 80 --name-server 10.0.0.53`,
   );
   assert.equal(read("pointsman.yaml"), read("flags/pointsman.yaml"));
   assert.match(read("pointsman.yaml"), /zone: example.com\n/);

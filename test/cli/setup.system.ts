@@ -6,11 +6,11 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";
 import { start } from "./command.js";
-import { folder, INIT } from "./setup-fixture.js";
+import { FOR_ADDRESS, FOR_OWN_ZONE, folder } from "./setup-fixture.js";
 
 test("every certificate passes OpenSSL's strict check", { skip: skipWithout("openssl") }, async (t) => {
   const { at, run } = folder(t);
-  await run(`${INIT} --move 10.50.0.10/24`);
+  await run(FOR_ADDRESS);
   await run("tls issue viewer ben");
   const verify = (...words: string[]): unknown =>
     execFileSync("openssl", ["verify", "-x509_strict", "-CAfile", "ca.crt", ...words], {
@@ -23,7 +23,7 @@ test("every certificate passes OpenSSL's strict check", { skip: skipWithout("ope
 
 test("a witness does not start with the certificate of another", async (t) => {
   const { at, run, read } = folder(t);
-  await run(`${INIT} --move www.example.com`);
+  await run(FOR_OWN_ZONE);
   const tls = `tls: { directory: ${at("pointsman-tls/w-a")} }`;
   writeFileSync(at("other.yaml"), read("pointsman.yaml").replace("tls: {}", tls));
   const witness = await start("run --config other.yaml --witness w-b --data data".split(" ")).done;

@@ -1,18 +1,19 @@
 /** `pointsman init` and `pointsman tls`: what they write passes the checks, and is never lost. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { chmodSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { parse } from "yaml";
 import { checkConfig } from "../../src/cli/check/config.js";
 import { loadAgentConfig } from "../../src/config/agent-file.js";
 import { USAGE } from "../../src/io/tls/verify.js";
 import { accept } from "../config/fixture.js";
-import { folder, INIT } from "./setup-fixture.js";
+import { FILES, FOR_ADDRESS, FOR_NAME, FOR_OWN_ZONE, folder, SITES } from "./setup-fixture.js";
 
 test("a virtual address gets agents, and only its owner can read a key", async (t) => {
   const { at, run, read } = folder(t);
-  const lines = await run(`${INIT} --move 10.50.0.10/24`);
+  const lines = await run(FOR_ADDRESS);
   execFileSync("sh", ["-n"], { input: lines });
   assert.match(lines, /pointsman-tls\/agent-b .* ssh root@10.2.0.10 /);
   assert.doesNotMatch(lines, /ca\.key/);
@@ -34,13 +35,11 @@ test("each of several sites gets a witness and an agent, and only an even number
     ["a", "b", "c", "d", null],
   ]) {
     const sites = places.filter((site) => site !== null);
-    const [hosts, services] = [
-      places.map((_, at) => `10.${at}.0.5`),
-      sites.map((_, at) => `10.${at}.0.10:80`),
-    ];
+    const hosts = places.map((_, at) => `10.${at}.0.5`);
+    const services = sites.map((_, at) => `10.${at}.0.10`).join(" --standby ");
     const out = sites.join("");
     const lines = await run(
-      `init --cluster shop --witnesses ${hosts} --services ${services} --sites ${sites} --move 10.50.0.10/24 --out ${out}`,
+      `init 10.50.0.10/24 --cluster shop --witnesses ${hosts} --serving ${services} --sites ${sites} --check 80 --despite-checks --out ${out}`,
     );
     const { config, warnings } = accept(read(`${out}/pointsman.yaml`));
     assert.deepEqual(
@@ -56,52 +55,120 @@ test("each of several sites gets a witness and an agent, and only an even number
       [],
     );
     assert.match(lines, /ssh root@10.2.0.10 .*agent-c.yaml/);
-    assert.equal(lines.match(/systemctl enable/g)?.length, places.length + sites.length);
+    assert.equal(lines.match(/systemctl enable --now/g)?.length, places.length + sites.length);
   }
 });
 
-test("the questions follow the number of sites", async (t) => {
-  const { run, read } = folder(t);
-  const typed = "shop\na b c\nw1 w2 w3\n10.1.0.10:80 10.2.0.10:80";
-  assert.match(await run("init", 2, typed), /--services .* Give 3 values: one each for sites a, b and c\./);
-  await run("init", 0, `${typed} 10.3.0.10:80\nwww.example.com`);
-  assert.match(read("pointsman.yaml"), /A: 10.3.0.10/);
+test("what is written only observes, outlasts a restart, and states its fence", async (t) => {
+  for (const [line, fence] of [
+    [FOR_ADDRESS, "agent"],
+    [`${FOR_ADDRESS} --stateless`, "agent"],
+    [FOR_NAME, "agent"],
+    [`${FOR_NAME} --stateless`, "none"],
+  ] as const)
+    await t.test(line, async (t) => {
+      const { at, run, read } = folder(t);
+      await run(line);
+      const { probes, groups } = parse(read("pointsman.yaml"));
+      assert.deepEqual([probes.confirm, groups.shop.mode], ["3s", "observe"]);
+      assert.deepEqual(groups.shop.fence, fence === "none" ? fence : { agent: { requests: "2s" } });
+      assert.equal(existsSync(at("agent-b.yaml")), fence === "agent");
+    });
 });
 
-test("lists that do not fit the sites are refused", async (t) => {
-  const { at, run } = folder(t);
-  for (const [flags, expected] of [
-    ["--sites a", /Give 2 to 15 names/],
-    ["--sites a,b,A", /different values/],
-    ["--sites a,b,c", /--services does not match --sites. Give 3 values/],
-    ["--sites a,b,c,d", /--witnesses .* Give 5 values: .*, then one elsewhere/],
-    ["--addresses 10.1.0.1,10.2.0.1,10.3.0.1", /--addresses .* Give 2 values/],
-  ] as const)
-    assert.match(await run(`${INIT} --move www.example.com ${flags}`, 2), expected);
-  assert.match(await run("import keepalived.conf --sites a,b,c", 2), /takes two names/);
-  assert.match(await run("import keepalived.conf --witnesses w1,w2", 2), /Give 3 values/);
+test("a name's agents fence the web's ports beside the checked one, and stop its units", async (t) => {
+  const { at, run, read } = folder(t);
+  const lines = await run(`${FOR_NAME} --units worker,report.timer`);
+  const loaded = await loadAgentConfig(at("agent-b.yaml"));
+  const [group] = loaded.kind === "accepted" ? loaded.config.groups : assert.fail(read("agent-b.yaml"));
+  assert.deepEqual(
+    group?.ports?.ports.map(({ from, protocol }) => `${from}/${protocol}`),
+    ["8080/tcp", "80/tcp", "443/tcp", "443/udp"],
+  );
+  assert.deepEqual(
+    group?.services?.map(({ unit }) => unit),
+    ["worker.service", "report.timer"],
+  );
+  assert.equal(parse(read("pointsman.yaml")).groups.shop.fence.agent.stop, "30s");
+  assert.match(
+    lines,
+    /root@10.2.0.10 .*agent units && systemctl enable pointsman-fence && .*--now pointsman-agent/,
+  );
+});
+
+test("each host of a site gets an agent", async (t) => {
+  const { run, read } = folder(t);
+  const lines = await run(FOR_NAME.replace("10.1.0.10", "10.1.0.10,10.1.0.11,2001:db8::10"));
+  assert.deepEqual(parse(read("pointsman.yaml")).groups.shop.sites.a.agents, ["a-1", "a-2"]);
+  assert.match(lines, /root@10.1.0.11 .*agent-a-2.yaml/);
+});
+
+test("a script must say what a database may lose, or that it is a cache", async (t) => {
+  const { at, run, read } = folder(t);
+  for (const port of ["5432", "3306", "6379"])
+    assert.match(await run(FOR_NAME.replace("8080", port), 2), /--loss is missing.*--stateless/);
+  assert.match(await run(`${FOR_NAME.replace("8080", "6379")} --loss none`, 2), /does not wait/);
   assert.deepEqual(readdirSync(at("")), []);
+  await run(`${FOR_NAME.replace("8080", "6379")} --stateless --out cache`);
+  assert.equal(parse(read("cache/pointsman.yaml")).groups.shop.data, undefined);
+  await run(`${FOR_NAME.replace("8080", "5432")} --loss 16MB`);
+  assert.deepEqual(parse(read("pointsman.yaml")).groups.shop.data, { loss: "16MB" });
+  assert.equal(parse(read("agent-a.yaml")).groups.shop.ports.tcp, undefined, "replication needs the port");
+});
+
+test("the witnesses can serve the name themselves", async (t) => {
+  const { run, read } = folder(t);
+  const { notes } = JSON.parse(await run(`${FOR_OWN_ZONE} --json`));
+  const { witnesses, groups } = parse(read("pointsman.yaml"));
+  assert.deepEqual(
+    [witnesses["w-a"].dns, groups.shop.route],
+    ["10.1.0.5:53", [{ embedded: "www.example.com" }]],
+  );
+  assert.match(
+    notes.join(),
+    /NS ns2.www.example.com.*NS cloud.example.net.*ns2.www.example.com. AAAA 2001:db8::5/s,
+  );
+});
+
+test("the commands mark a host as new only once, and git does not keep the means", async (t) => {
+  const { at, run, read } = folder(t);
+  const lines = (await run(FOR_NAME)).split("\n").filter((line) => line.includes("founding.yaml"));
+  const marked = (): string =>
+    spawnSync("sh", ["-c", `ssh() { cat; }\n${lines.join("\n")}`], { encoding: "utf8" }).stdout;
+  assert.equal(read("first-start/.gitignore"), "*\n");
+  appendFileSync(at("pointsman.yaml"), "# edited\n");
+  assert.equal(marked(), read("pointsman.yaml").repeat(2));
+  assert.equal(marked(), "");
 });
 
 test("what is missing or wrong is named, and nothing is written", async (t) => {
   const { at, run } = folder(t);
-  assert.match(await run(INIT, 2, ""), /--move <what> is missing/);
-  assert.match(await run(`${INIT} --move 10.50.0.10`, 2), /with its prefix/);
-  assert.match(
-    await run(`${INIT} --move www.example.com --name-server ns --zone example.org`, 2),
-    /not yield a valid configuration/,
-  );
+  for (const [flags, expected] of [
+    ["--sites a", /Give 2 to 15 names/],
+    ["--sites a,b,A", /different values/],
+    ["--sites a,b,c,d", /--witnesses .* Give 5 values: .*, then one elsewhere/],
+    ["--standby 10.3.0.10", /--standby is given 2 times: name all 3 sites with --sites/],
+    ["--zone example.org", /not in --zone example.org/],
+    ["--check /health", /Give a whole URL or a port/],
+    ["--stateless --units worker", /--units needs agents/],
+    ["--site a", /cannot be used with/],
+  ] as const)
+    assert.match(await run(`${FOR_NAME} ${flags}`, 2), expected);
+  assert.match(await run(`${FOR_NAME} --sites a,b,c`, 2, ""), /--standby <addresses> is missing .*site c/);
+  assert.match(await run(FOR_ADDRESS.replace("/24", ""), 2), /with its prefix/);
+  assert.match(await run("import keepalived.conf --sites a,b,c", 2), /takes two names/);
+  assert.match(await run("import keepalived.conf --witnesses w1,w2", 2), /Give 3 values/);
   assert.match(await run("tls issue viewer ben", 2), /ca.key does not exist: .*give --dir/);
   assert.deepEqual(readdirSync(at("")), []);
 });
 
 test("no key is overwritten but by `renew`, which keeps the hosts and leaves people alone", async (t) => {
   const { run, read } = folder(t);
-  await run(`${INIT} --move www.example.com`);
+  await run(FOR_NAME);
   const kept = (): string[] => ["ca.key", "admin-anna.pem"].map((name) => read(`pointsman-tls/${name}`));
   const certificate = (): X509Certificate => new X509Certificate(read("pointsman-tls/w-b/witness.crt"));
   const [before, old] = [kept(), certificate()];
-  for (const line of [`${INIT} --move www.example.com`, "tls init pointsman.yaml", "tls issue admin anna"])
+  for (const line of [FOR_NAME, "tls init pointsman.yaml", "tls issue admin anna"])
     assert.match(await run(line, 1), /\[file_exists\]/);
   await run("tls renew");
   assert.deepEqual(kept(), before);
@@ -111,7 +178,7 @@ test("no key is overwritten but by `renew`, which keeps the hosts and leaves peo
 
 test("`config check` validates the mode and, with --witness, the files", async (t) => {
   const { at, run, read } = folder(t);
-  await run(`${INIT} --move www.example.com`);
+  await run(FOR_OWN_ZONE);
   const codes = async (tls: string, witness?: string): Promise<string[]> => {
     writeFileSync(at("other.yaml"), read("pointsman.yaml").replace("tls: {}", tls));
     const { errors, warnings } = await checkConfig(at("other.yaml"), {
@@ -134,19 +201,15 @@ test("`config check` validates the mode and, with --witness, the files", async (
 });
 
 test("the client check is aimed at what moves", async (t) => {
-  for (const [services, move, client] of [
-    [
-      "https://10.1.0.10:8443/up,https://10.2.0.10:8443/up",
-      "www.example.com",
-      "http: https://www.example.com:8443/up",
-    ],
-    ["http://10.1.0.10/up,http://10.2.0.10/up", "2001:db8::10/64", 'http: "http://[2001:db8::10]/up"'],
-    ["https://10.1.0.10/up,https://10.2.0.10/up", "10.50.0.10/24", "tcp: 10.50.0.10:443"],
-    ["10.1.0.10:5432,10.2.0.10:5432", "db.example.com", "tcp: db.example.com:5432"],
+  for (const [check, move, client] of [
+    ["https://www.example.com:8443/up", "www.example.com", "http: https://www.example.com:8443/up"],
+    ["http://10.1.0.10/up", "2001:db8::10/64", 'http: "http://[2001:db8::10]/up"'],
+    ["https://10.1.0.10/up", "10.50.0.10/24", "tcp: 10.50.0.10:443"],
+    ["25", "mail.example.com", "tcp: mail.example.com:25"],
   ])
     await t.test(client, async (t) => {
       const { run, read } = folder(t);
-      await run(`${INIT} --services ${services} --move ${move}`);
+      await run(`init ${move} ${FILES} ${SITES} --check ${check} --name-server 10.0.0.53`);
       assert.equal(/client: \{ (.*) \}/.exec(read("pointsman.yaml"))?.[1], client);
     });
 });

@@ -114,7 +114,7 @@ async function play(t: TestContext, lab: Lab) {
     await Promise.all(["web-a", "web-b"].map((name) => prepareHost(lab.machine(name))));
     await guide.install(settings);
     const unprepared = `pointsman init 10.2.0.99/24 --serving ${MACHINES["web-b"][0]} --check 5432 </dev/null`;
-    await assert.rejects(lab.machine("web-b").run(unprepared), /listens only on localhost/);
+    await assert.rejects(lab.machine("c").run(unprepared), /listens only on localhost/);
   });
   const scene = new Scene(lab, caFile);
   const { a, b, c } = scene;

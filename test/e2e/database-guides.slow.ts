@@ -24,7 +24,8 @@ function blocksOf(guide: string): string[] {
   return [...text.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, block = ""]) => block);
 }
 
-const [UNITS = "", CHECK = "", ...OWN] = blocksOf("database-files").slice(6);
+const [CHECK = "", ...OWN] = blocksOf("database-files").slice(6);
+const UNITS = "pointsman agent units; systemctl reload pointsman-agent";
 const [OPTIONS = "", GRANTS = "", MYSQL_KEYS = "", REDIS_OPTIONS = "", REDIS_KEYS = "", ...MORE] = OWN;
 const [KILL = "", MOVE_BACK = ""] = blocksOf("postgresql");
 const UNTESTED = [...MORE, ...blocksOf("mysql"), ...blocksOf("redis")];

@@ -7,7 +7,7 @@ import { act } from "./harness/act.js";
 import { MACHINES, NAME, VIP } from "./harness/lab/addresses.js";
 import { Lab, skipLab } from "./harness/lab/lab.js";
 import type { Machine } from "./harness/lab/machine.js";
-import { type Command, commandsOf, play, transcriptsOf } from "./harness/lab/transcript.js";
+import { type Command, commandsOf, invitationOf, play, transcriptsOf } from "./harness/lab/transcript.js";
 
 const BLOCKS = transcriptsOf("start/first-cluster");
 const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] = BLOCKS;
@@ -94,7 +94,6 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
     };
     await act(t, "three witnesses observe, require TLS, and send a test mail", async () => {
       await follow([...INIT, ...WITNESSES, ...OBSERVE]);
-      await isSound(a);
       for (const name of ["a", "b", "c"] as const) {
         await mailed(lab, new RegExp(`test from w-${name}`));
         await assert.rejects(
@@ -206,7 +205,8 @@ test("an observed group is left alone", OPTIONS, (t) =>
     await act(t, "setting it up, with hooks, changes no record but the serial number", async () => {
       const records = (): string => lab.zone().replace(/.*\tSOA\t.*/g, "");
       const before = records();
-      await play(lab, [...INIT, ...WITNESSES, ...OBSERVE]);
+      const stateless = INIT.map((command) => ({ ...command, line: `${command.line} --stateless` }));
+      await play(lab, [...stateless, ...WITNESSES, ...OBSERVE]);
       for (const one of witnesses) {
         one.write(HOOK, `#!/bin/sh\necho $POINTSMAN_STEP $POINTSMAN_TO >> ${HOOK_LOG}\n`, 0o755);
         const local = `{ cluster: shop, witness: w-${one.name}, allow: { programs: [/etc/pointsman/hooks] } }`;
@@ -259,8 +259,12 @@ test("agents take over a live address without disturbing a customer", OPTIONS, (
         await lab.undisturbed("a");
       });
     await quietly("two of the witnesses share the service's hosts", async () => {
-      const answers = ["10.1.0.10", "", "10.2.0.10", "shop", "", ""];
-      await play(lab, commandsOf([`web-a# pointsman init ${VIP}/24`, ...answers].join("\n> ")));
+      const answers = ["10.1.0.10", "", "10.2.0.10", "shop", "", "", ""];
+      await assert.rejects(a.run(`pointsman init ${VIP}/24 --serving 10.1.0.10 </dev/null`), /CA's key/);
+      await play(
+        lab,
+        commandsOf([`web-a# pointsman init ${VIP}/24 --dir pointsman-tls`, ...answers].join("\n> ")),
+      );
       await invite("witness --site b", "web-b");
       await invite("witness", "c");
       await play(
@@ -269,7 +273,13 @@ test("agents take over a live address without disturbing a customer", OPTIONS, (
       );
     });
     await quietly("the standby's agent joins first", () => invite("agent --site b", "web-b"));
-    await quietly("the serving site's agent joins", async () => {
+    await quietly("the serving site's agent joins, but not beside the CA's key", async () => {
+      await a.run("cp -a /root/pointsman-tls /etc/pointsman");
+      const inviting = a.type("pointsman invite agent --site a");
+      await assert.rejects(a.type(await invitationOf(inviting)).succeeds(), /must not keep the CA's key/);
+      inviting.interrupt();
+      await inviting.ended;
+      await a.run("rm -r /etc/pointsman/pointsman-tls");
       await invite("agent --site a", "web-a");
       await isSound(a);
     });

@@ -160,13 +160,14 @@ test("a database at a virtual address is the first service", OPTIONS, (t) =>
   Lab.with({ service: NAME, machines: ["c"], everyMs: 200 }, async (lab) => {
     await installDatabases(lab, DB_ADDRESS);
     const application = await startApplication(lab, DB_ADDRESS);
-    const init = type(lab, "db-a", `pointsman init ${DB_ADDRESS}/24`, [
+    const init = type(lab, "c", `pointsman init ${DB_ADDRESS}/24`, [
       [/^Address of the service/, MACHINES["db-a"][0]],
       [/^Address of the standby/, MACHINES["db-b"][0]],
       [/^Name of the service/, "db"],
+      [/^Site of this machine/, "none"],
     ]);
-    const enable = await follow(lab, "db-a", stepsIn(await init.succeeds()), /enable db/);
-    const said = await enableAndBreak(t, lab, "db-a", enable, application);
+    const enable = await follow(lab, "c", stepsIn(await init.succeeds()), /enable db/);
+    const said = await enableAndBreak(t, lab, "c", enable, application);
     assert.ok(said.includes(NETWORK_FILE), said);
     assert.match(await lab.machine("c").run("pointsman config show"), /verify:\n.*\n +probe:/);
   }),

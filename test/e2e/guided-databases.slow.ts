@@ -48,7 +48,7 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
       let observed = "";
 
       await act(t, "init recognises the database", async () => {
-        const line = `pointsman init ${VIP}/24 --serving 10.1.0.10 --standby 10.2.0.10 --check ${port} --cluster shop --site a --host 10.1.0.10`;
+        const line = `pointsman init ${VIP}/24 --serving 10.1.0.10 --standby 10.2.0.10 --check ${port} --cluster shop --site a --host 10.1.0.10 --dir pointsman-tls`;
         assert.match(await answering(a, line, "yes", "").succeeds(), new RegExp(`This is .*${name}`));
         for (const [what, machine] of Object.entries({ "witness --site b": "web-b", witness: "c" }))
           await play(lab, commandsOf(`web-a# pointsman invite ${what}\n${machine}# sudo pointsman join …`));

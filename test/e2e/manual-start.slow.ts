@@ -9,7 +9,7 @@ import { installThis, THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
 import { NAME } from "./harness/lab/addresses.js";
 import { packagedDeb } from "./harness/lab/debs.js";
-import { KEY_FILE, Lab, skipLab } from "./harness/lab/lab.js";
+import { Lab, skipLab } from "./harness/lab/lab.js";
 import type { Machine } from "./harness/lab/machine.js";
 import { Pages } from "./harness/lab/pages.js";
 import { transcriptsOf } from "./harness/lab/transcript.js";
@@ -56,12 +56,10 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
     await act(t, "a cluster is deployed from files, beside a live service", async () => {
       const printed = await pages.type(own, "from-files", "pointsman init");
       await pages.type(own, "from-files", "config check");
-      for (const name of WITNESSES)
-        await lab.machine(name).run(`install -o pointsman -m 600 ${KEY_FILE} /etc/pointsman`);
       lab.deploy(own, printed.match(/^.*\bssh root@.*/gm) ?? assert.fail(printed));
       await own.type(/^install .*identity.pem$/m.exec(printed)?.[0] ?? assert.fail(printed)).succeeds();
-      await lab.machine("a").shows("status", /ready: would fail over to b/);
-      assert.match(await pages.type(own, "from-files", "status --verbose"), /primary a/);
+      await lab.machine("a").shows("status", /would fail over to b/);
+      assert.match(await pages.type(own, "from-files", "access grant"), /OBSERVING/);
       await lab.undisturbed("a");
       for (const name of WITNESSES) lab.machine(name).switchOff();
       await own.run("cd /root; rm -r pointsman-tls .config/pointsman");

@@ -16,7 +16,7 @@ import { installNetworkTools, skipWithoutNetworkTools } from "./harness/lab/netw
 import { commandsOf, invitationOf, play } from "./harness/lab/transcript.js";
 
 const OPTIONS = { skip: skipLab() || skipWithoutNetworkTools(), timeout: 1_500_000 };
-const INIT = `pointsman init ${VIP}/24 --serving 10.1.0.10 --standby 10.2.0.10 --check /health --cluster shop --site a`;
+const INIT = `pointsman init ${VIP}/24 --serving 10.1.0.10 --standby 10.2.0.10 --check /health --cluster shop --site a --dir pointsman-tls`;
 const PORTS = "    ports: { tcp: 80, allow: witnesses, refuse: reset }";
 
 const portsIn = (output: string): string[] =>

@@ -30,8 +30,11 @@ const GUIDE = (read("database-files").replace(/^## MySQL.*/ms, "") + read("postg
   .replaceAll("192.0.2.10", VIP)
   .replaceAll("eth0", "lan0");
 const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
-const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATA = "", DATABASE = "", ...REST] = BLOCKS;
-const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
+const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATABASE = "", ...REST] = BLOCKS;
+const [ENABLE = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
+/** Replaces what `init` wrote, so that each scene chooses its own. */
+const DATA = "data: { loss: none }";
+const UNITS = "pointsman agent units\nsystemctl reload pointsman-agent\n";
 const DISCARD = /^pointsman rejoin .*/m.exec(read("databases"))?.[0] ?? "";
 
 /** What installing the package leaves, and a way in for the test's client. */
@@ -128,9 +131,14 @@ function scene(
       {
         root: THIS,
         edit: (document) => {
-          Object.assign(document, parse(written("pointsman.yaml") + files.data));
+          Object.assign(document, parse(written("pointsman.yaml")));
           document.timings = { lease: `${LEASE_MS}ms` };
-          document.groups[GROUP] = { ...document.groups[GROUP], stability: "1s", holdDown: "1s" };
+          document.groups[GROUP] = {
+            ...document.groups[GROUP],
+            ...parse(files.data),
+            stability: "1s",
+            holdDown: "1s",
+          };
         },
         underSystemd: async (on, site) => {
           const host = on.systemd(site);
@@ -156,6 +164,11 @@ function scene(
       async (on) => {
         const operator = new Operator(on);
         await act(t, "the empty host becomes a standby, and no setting is missing", async () => {
+          await until(
+            "the group is enabled",
+            () => operator.type(`${ENABLE.trim()} --yes --despite-warnings`),
+            { everyMs: 1000 },
+          );
           await operator.settled("a");
           for (const host of HOSTS) assert.match(await on.systemd(host).run(CHECK), /database of shop +ok/);
         });

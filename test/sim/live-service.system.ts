@@ -200,6 +200,10 @@ scenario("agents that start before the witnesses of a new cluster block nothing"
     host.start();
     scene.world.run(FIRST_WORD_MS + LEASE_MS);
   }
+  host.powerOff();
+  host.start();
+  scene.world.run(FIRST_WORD_MS + LEASE_MS);
+  assert.ok(isBypassed(scene, "b"), "a reboot before the cluster has formed changes nothing");
   assert.equal(host.memory["shop"]?.ungated, undefined, "only the leader's consent is stored");
   startWitnesses();
   scene.until("the consent is stored", () => host.memory["shop"]?.ungated === true);

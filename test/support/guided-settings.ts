@@ -12,7 +12,9 @@ export function guidedSettings(
   groupChanges: object = {},
 ): object {
   const moved = setup === "address" ? { move: "192.0.2.100/24" } : { move: `www.${route?.zone}`, route };
-  const written = parse(guidedFile({ cluster: "shop", host: "192.0.2.3", sites, ...moved }));
+  const written = parse(
+    guidedFile({ cluster: "shop", witnesses: [{ host: "192.0.2.3" }], isStateless: true, sites, ...moved }),
+  );
   const fence = setup === "dnsWithAgents" ? { fence: "agent" } : {};
   return {
     ...written,

@@ -16,10 +16,11 @@ import { freePorts } from "../join/free-ports.js";
 import { invite } from "../join/invite.js";
 import { isHeard, planAgent } from "../join/invite-agent.js";
 import { withClient } from "../request/ask.js";
+import { NO_FENCE, stopMsFor } from "../setup/guided-file.js";
 import { Prompter } from "../setup/prompt.js";
 import { QUESTIONS } from "../setup/questions.js";
 import { parseUnits } from "../setup/unit-list.js";
-import { applyGroup, stopMsFor } from "./apply-group.js";
+import { applyGroup } from "./apply-group.js";
 import { askGroup, type GroupOptions } from "./ask-group.js";
 import { earlierConfigs } from "./former-agents.js";
 import { groupMoving } from "./neighbours.js";
@@ -68,12 +69,11 @@ async function findOrAdd(
   const { config, status } = await viewOf(client);
   const prompter = new Prompter();
   try {
-    const text = "DNS name that clients use, or a virtual address such as 10.0.0.10/24?";
-    const move = await prompter.ask({ ...QUESTIONS.move, flag: "the name", text }, undefined, wanted);
+    const move = await prompter.ask(QUESTIONS.move, undefined, wanted);
     const begun = groupMoving(config, move);
     if (begun !== undefined) {
       const units = await prompter.ask(
-        { flag: "--units", text, parse: parseUnits },
+        { ...QUESTIONS.units, parse: parseUnits },
         "",
         options.units ?? "none",
       );
@@ -97,10 +97,7 @@ async function findOrAdd(
         cli.note(
           `warning: agent ${name} still has an earlier ${id} in its file, and keeps those addresses, ports and units. To replace them, run \`pointsman leave ${id}\`, and add it again.`,
         );
-    if (agents === undefined)
-      cli.note(
-        "There is no fence: without agents, a site that is cut off keeps serving the clients that reach it.",
-      );
+    if (agents === undefined) cli.note(NO_FENCE);
     if (units.length > 0)
       cli.note(
         `A failover from a silent site will wait ${formatDuration(stopMsFor(units))} for its units to stop.`,

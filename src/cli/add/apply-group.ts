@@ -5,8 +5,6 @@ import { parseConfig } from "../../config/config.js";
 import { siteId } from "../../core/base/ids.js";
 import { findGroup, targetKey } from "../../core/model/config.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
-import { DEFAULTS } from "../../schema/defaults.js";
-import { formatDuration } from "../../schema/values.js";
 import type { Cli } from "../../text/terminal.js";
 import { checkSubject } from "../../witness/config/validate.js";
 import { requireValid, waitForAll } from "../config/apply.js";
@@ -14,19 +12,11 @@ import { editedConfig } from "../config/edit.js";
 import { needsOf, renderNeeds } from "../config/needs.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { renderTrial } from "../render/config-change.js";
-import { toYaml } from "../setup/first-files.js";
-import { agentFence, groupSection, PROBES } from "../setup/guided-file.js";
+import { groupSection, PROBES, toYaml } from "../setup/guided-file.js";
 import type { NewGroup } from "./ask-group.js";
 import { groupMoving, sharedPort } from "./neighbours.js";
 
 const WAIT_MS = 30_000;
-/** Added to the units' own time, so that a short lapse of the lease stops none of them. Unit: ms. */
-const GRACE_MS = 10_000;
-
-/** The group's `fence.agent.stop`. Unit: ms. */
-export function stopMsFor(units: readonly string[]): number {
-  return units.length * DEFAULTS.agent.serviceStopMs + GRACE_MS;
-}
 
 /** Throws `CliError`, and has then changed nothing, unless its exit code says that this is unknown. */
 export async function applyGroup(
@@ -71,15 +61,12 @@ export async function applyGroup(
 
 /** `hasConfirm`: the cluster has its own timing for all checks. */
 function sectionOf(group: NewGroup, hasConfirm: boolean): unknown {
-  const { agents, units } = group;
   const sites = group.sites.map((site) => ({
     ...site,
     target: { ...site.target, ...(!hasConfirm && PROBES) },
   }));
-  const limits = units.length === 0 ? {} : { stop: formatDuration(stopMsFor(units)) };
-  const fence = agents === undefined ? "none" : agentFence(group, limits);
   const comment = `Added by \`pointsman add ${group.move}\`.`;
-  return parseDocument(toYaml(comment, groupSection({ ...group, sites }, fence, agents))).contents;
+  return parseDocument(toYaml(comment, groupSection({ ...group, sites }, group.agents))).contents;
 }
 
 /** A standby's database may not exist before its agent has built it. */

@@ -2,23 +2,20 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type ClusterConfig, findGroup } from "../../core/model/config.js";
-import { printableLine } from "../../io/log/printable.js";
 import type { TsigKeyRef } from "../../kinds/routes/rfc2136/spec.js";
 import type { Cli } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
-import { usageError } from "../exit-codes.js";
-import { askService, type Known, labelOf, NAME_QUESTION } from "../setup/dialogue.js";
-import { needsAgents, type Service } from "../setup/guided-file.js";
+import { askWrites } from "../setup/ask-writes.js";
+import { askService, type Known, labelOf, NAME_QUESTION, sayTo } from "../setup/dialogue.js";
+import { needsAgents, type Service, withKeyAt } from "../setup/guided-file.js";
 import { ETC } from "../setup/options.js";
-import { type Prompter, reasonOf, refuse } from "../setup/prompt.js";
-import { ADDING, QUESTIONS, requireCounts, type ServiceOptions } from "../setup/questions.js";
-import { parseUnits, UNITS_QUESTION } from "../setup/unit-list.js";
+import { type Prompter, refuse } from "../setup/prompt.js";
+import { QUESTIONS, requireCounts, type ServiceOptions } from "../setup/questions.js";
 import { lastAgentOf } from "./former-agents.js";
 import { agentsOf, siteOfHost } from "./neighbours.js";
 
 export interface GroupOptions extends ServiceOptions {
   readonly name?: string;
-  readonly units?: string;
   readonly agents?: string;
 }
 
@@ -40,37 +37,34 @@ interface Asking {
 /** Throws `CliError`. */
 export async function askGroup(move: string, asking: Asking, cli: Cli): Promise<NewGroup> {
   const { config, options, prompter } = asking;
-  const say = (lines: string): void => cli.note(lines.split("\n").map(printableLine).join("\n"));
   const keys = keysOf(config);
   const keyPath = keys.keys().next().value ?? join(ETC, "tsig.key");
   const known: Known = {
     askOrder: (current) => askOrder(asking, current),
     keyNameIn: (file) => keys.get(file)?.name,
-    tryHosts(site, hosts) {
-      for (const host of hosts) {
-        const actual = siteOfHost(config, host) ?? site;
-        if (actual !== site)
-          refuse(
-            `${host} is at site ${actual}, not ${site}. The first of --sites must be the one that serves.`,
-          );
-      }
-    },
   };
-  const service = await askService({ move, options, prompter, say, keyPath, known }).catch(reasonOf);
-  if (typeof service === "string") throw usageError(service);
+  const tryHosts = (site: string, hosts: readonly string[]): void => {
+    for (const host of hosts) {
+      const actual = siteOfHost(config, host) ?? site;
+      if (actual !== site)
+        refuse(
+          `${host} is at site ${actual}, not ${site}. The first of --sites must be the one that serves.`,
+        );
+    }
+  };
+  const talk = { move, options, prompter, say: sayTo(cli), keyPath, tryHosts, known };
+  const found = await askService(talk);
   const id = await askId(asking, move);
-  const units = await prompter.ask(
-    { ...ADDING.units, text: UNITS_QUESTION, parse: parseUnits },
-    "none",
-    options.units ?? (service.data === undefined ? undefined : "none"),
-  );
-  const hasAgents = service.sites.every((site) => agentsOf(config, site.id, site.hosts).length === 1);
-  const isFenced = needsAgents(service) || units.length > 0 || hasAgents || options.agents !== undefined;
-  const agents = isFenced ? await askAgents(asking, id, service) : undefined;
+  const service = { ...found, ...(await askWrites(talk, found, options.units)) };
+  const group = {
+    ...service,
+    id,
+    agents: needsAgents(service) ? await askAgents(asking, id, service) : undefined,
+  };
   const { route } = service;
-  if (route === undefined) return { ...service, id, units, agents };
-  const secretFile = await placeOfKey(route.key.secretFile, [...keys.keys()], id);
-  return { ...service, id, units, agents, route: { ...route, key: { ...route.key, secretFile } } };
+  return route === undefined
+    ? group
+    : withKeyAt(group, await placeOfKey(route.key.secretFile, [...keys.keys()], id));
 }
 
 function askOrder(
@@ -84,7 +78,6 @@ function askOrder(
     const sites = QUESTIONS.sites.parse(text);
     const unknown = sites.find((site) => !ids.includes(site));
     if (unknown !== undefined) refuse(`The cluster has no site ${unknown}, only ${listed(ids)}.`);
-    requireCounts({ services: options.services, addresses: options.addresses }, sites);
     return sites;
   };
   const text = "Sites of the service, the one that serves now first?";
@@ -99,7 +92,7 @@ function askId({ config, options, prompter }: Asking, move: string): Promise<str
   };
   const label = labelOf(move);
   const usual = label !== undefined && isFree(label) ? label : undefined;
-  return prompter.ask({ ...ADDING.name, text: NAME_QUESTION, parse }, usual, options.name);
+  return prompter.ask({ ...QUESTIONS.name, text: NAME_QUESTION, parse }, usual, options.name);
 }
 
 /** Asks only where the configuration does not tell whether the host has an agent. */
@@ -130,7 +123,7 @@ async function askAgents(
     const certain = atSite.length === 0 ? id : lastAgentOf(configs, id, hosts);
     agents.set(
       id,
-      await prompter.ask({ ...ADDING.agents, text, parse }, `${group}-${id}`, given?.[at] ?? certain),
+      await prompter.ask({ ...QUESTIONS.agents, text, parse }, `${group}-${id}`, given?.[at] ?? certain),
     );
   }
   return agents;

@@ -50,7 +50,9 @@ function registerUnits(agent: Command, file: () => string, cli: Cli): void {
     )
     .action(async () => {
       const { setUpUnits } = await import("../setup/agent-units.js");
-      await setUpUnits(await loadFile(file(), cli), (change) => cli.out(change));
+      const config = await loadFile(file(), cli);
+      await (await import("../../agent/founding.js")).markFounding(config, cli.note);
+      await setUpUnits(config, (change) => cli.out(change));
       cli.out("The units are up to date. If the agent is running: systemctl reload pointsman-agent");
     });
 }

@@ -1,36 +1,42 @@
 /** `pointsman import keepalived.conf`: an initial configuration and agent files, converted from Keepalived's. */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
 import { usageError } from "../exit-codes.js";
 import type { ImportOptions } from "../import/keepalived.js";
-import { QUESTIONS, requireCounts } from "../setup/questions.js";
+import { optionOf, QUESTIONS, requireCounts } from "../setup/questions.js";
 
 export function registerImport(program: Command, cli: Cli): void {
-  const option = ({ flag, text, parse }: (typeof QUESTIONS)[keyof typeof QUESTIONS]): Option =>
-    new Option(flag, text).argParser<unknown>(parse);
   program
     .command("import")
     .description("write an initial configuration from the keepalived.conf of one site")
     .argument("<file>", "keepalived.conf, or - for standard input")
-    .addOption(option(QUESTIONS.cluster).default("main"))
+    .addOption(optionOf(QUESTIONS.cluster).default("main"))
     .addOption(
-      option({ ...QUESTIONS.sites, text: "names of the two sites, the preferred one first" }).default(
+      optionOf({ ...QUESTIONS.sites, text: "names of the two sites, the preferred one first" }).default(
         ["a", "b"],
         "a,b",
       ),
     )
-    .addOption(option(QUESTIONS.witnesses))
+    .addOption(optionOf(QUESTIONS.witnesses))
     .option("--out <folder>", "output folder", ".")
     .option("--json", "print machine-readable JSON", false)
     .action(async (file: string, options: ImportOptions & { out: string; json: boolean }) => {
       if (options.sites.length > 2)
         throw usageError("--sites takes two names here: add further sites to the files afterwards");
-      requireCounts(options, options.sites);
+      requireCounts({ witnesses: options.witnesses }, options.sites);
       const { writeImported } = await import("../import/write.js");
       const result = await writeImported(file, options, options.out);
       if (options.json) return cli.json(result);
       const steps = result.notes.map((note) => `- ${note}`);
-      cli.out(printable([`Wrote ${listed(result.files)}.`, "Before you use them:", ...steps]).join("\n"));
+      cli.out(
+        printable([
+          `Wrote ${listed(result.files)}.`,
+          "Before you use them:",
+          ...steps,
+          "",
+          ...result.commands,
+        ]).join("\n"),
+      );
     });
 }

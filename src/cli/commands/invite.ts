@@ -36,6 +36,9 @@ export function registerInvite(program: Command, cli: Cli, user: string): void {
     .addOption(
       idOption("--replace <agent>", "the agent whose old host is powered off for good").conflicts("name"),
     )
+    .option("--units <units>", "the units that may run only at the primary, if the group has any", (text) =>
+      text.split(","),
+    )
     .option("--despite-trial", "add it even if the group's preflight check fails", false);
   withPorts(agent);
   withVirtualAddress(agent, cli, () => withInvitation(agent, user));

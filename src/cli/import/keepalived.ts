@@ -6,7 +6,7 @@
 import { isIP, isIPv6 } from "node:net";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { plainHost } from "../../schema/values.js";
-import { toYaml, witnessName } from "../setup/first-files.js";
+import { toYaml, witnessName } from "../setup/guided-file.js";
 import { leaveOut, type Statement, settingOf, statementsOf, take, takeItems } from "./keepalived-conf.js";
 import { adviceOn, notesOn } from "./keepalived-notes.js";
 import { targetOf } from "./keepalived-pool.js";
@@ -21,6 +21,7 @@ export interface ImportOptions {
 export interface Imported {
   readonly configuration: string;
   readonly agents: readonly { readonly name: string; readonly text: string }[];
+  readonly witnesses: readonly { readonly id: string; readonly host: string }[];
   /** What has to be added to keepalived.conf at every host. */
   readonly additions: string;
   /** What the operator has to fill in or know. */
@@ -59,7 +60,7 @@ export function importKeepalived(
     return [
       instance.group,
       {
-        mode: "approve",
+        mode: "observe",
         with: partners.length === 0 ? undefined : partners,
         fence: "agent",
         sites: Object.fromEntries(at),
@@ -105,11 +106,11 @@ export function importKeepalived(
     );
   notes.push(
     `The checks of site ${sites[1]} have an example address (${EXAMPLES.hosts[1]}), and its agents have the interfaces of site ${sites[0]}: correct both.`,
-    "Each group is in mode `approve`, so nothing moves until a person agrees. Remove that line when a drill has worked.",
   );
   return {
     configuration,
     agents,
+    witnesses,
     additions: instances.map(additionOf).join("\n"),
     notes: [...notesOn(conf), ...notes],
   };

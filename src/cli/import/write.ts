@@ -6,6 +6,7 @@ import { readConfigText } from "../../config/read-file.js";
 import { type ConfigProblem, formatProblem } from "../../schema/problem.js";
 import { printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
+import { agentLines, agentPath, allowFirstStart, CONFIG_NAME, witnessLine } from "../setup/first-start.js";
 import { refuseToReplace, save } from "../setup/tls-folder.js";
 import { type ImportOptions, importKeepalived } from "./keepalived.js";
 import { readKeepalivedConf, statementsOf, takeItems } from "./keepalived-conf.js";
@@ -16,7 +17,11 @@ export async function writeImported(
   file: string,
   options: ImportOptions,
   out: string,
-): Promise<{ readonly files: readonly string[]; readonly notes: readonly string[] }> {
+): Promise<{
+  readonly files: readonly string[];
+  readonly notes: readonly string[];
+  readonly commands: readonly string[];
+}> {
   const refusal = (message: string): CliError =>
     new CliError(EXIT.config, "import_failed", printable(`${message}; nothing was written`));
   // Keepalived reads bytes, so comments come in any encoding.
@@ -35,9 +40,9 @@ export async function writeImported(
       `${file} has no vrrp_instance with an interface and a virtual_ipaddress. ${why && `${why} `}If it includes other files, give them as one: cat FILES | pointsman import -`,
     );
   }
-  const configFile = join(out, "pointsman.yaml");
+  const configFile = join(out, CONFIG_NAME);
   const additions = join(out, "keepalived-additions.conf");
-  const agents = imported.agents.map(({ name, text }) => [join(out, `agent-${name}.yaml`), text] as const);
+  const agents = imported.agents.map(({ name, text }) => [agentPath(out, name), text] as const);
   const validated = [
     parseConfig(imported.configuration, configFile),
     ...agents.map(([path, text]) => parseAgentConfig(text, path)),
@@ -52,9 +57,18 @@ export async function writeImported(
   const texts = new Map([[configFile, imported.configuration], ...agents, [additions, imported.additions]]);
   for (const path of texts.keys()) await refuseToReplace(path, "give another folder with --out");
   for (const [path, content] of texts) await save(path, content, 0o644);
-  const last = [
-    `Make the certificates: pointsman tls init ${configFile}`,
-    `When the agents run and hold the lease, add the lines of ${additions} to keepalived.conf on every host.`,
+  const names = imported.agents.map(({ name }) => name);
+  await allowFirstStart(out, names);
+  const commands = [
+    ...names.flatMap((name) => agentLines(out, name, `root@HOST-OF-${name}`)),
+    ...imported.witnesses.map(({ id, host }) =>
+      witnessLine(out, id, `root@${options.witnesses === undefined ? `HOST-OF-${id}` : host}`),
+    ),
   ];
-  return { files: [...texts.keys()], notes: [...imported.notes, ...last] };
+  const last = [
+    `Make the certificates, and copy them as it says: pointsman tls init ${configFile}`,
+    "Run the commands below. Each group only observes: nothing is blocked or moved before `pointsman enable GROUP`.",
+    `When the agents hold the lease after that, add the lines of ${additions} to keepalived.conf on every host.`,
+  ];
+  return { files: [...texts.keys()], notes: [...imported.notes, ...last], commands };
 }

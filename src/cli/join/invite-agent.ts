@@ -12,6 +12,7 @@ import {
 } from "../../core/model/agents/lease.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
 import type { Ticket } from "../../core/model/state.js";
+import { shellWord } from "../../io/exec/shell-word.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { agentFence } from "../setup/guided-file.js";
@@ -293,7 +294,7 @@ async function listAgent(
 function nextSteps(
   { config, status }: View,
   id: string,
-  { group: named, virtualAddress, ports }: AgentOptions,
+  { group: named, virtualAddress, ports, units }: AgentOptions,
 ): string[] {
   const group = findGroup(config, id);
   const bare = group?.sites.find(({ site }) =>
@@ -305,6 +306,7 @@ function nextSteps(
     `--site ${bare.site}`,
     virtualAddress && `--address ${virtualAddress}`,
     ports && `--ports ${ports.map(formatPort).join()}`,
+    units && `--units ${shellWord(units.join())}`,
   ];
   return [
     `${id} cannot fail over until every agent of site ${bare.site} runs.`,

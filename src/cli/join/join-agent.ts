@@ -20,6 +20,7 @@ import { type AgentCheck, checkAgent } from "../check/agent.js";
 import { checkHost } from "../check/agent-host.js";
 import { renderAgentCheck } from "../render/agent-check.js";
 import { setUpUnits } from "../setup/agent-units.js";
+import { refuseHostWithCa } from "../setup/ca-place.js";
 import { Prompter } from "../setup/prompt.js";
 import { hostOf, ownHosts, unreachableWitnesses } from "./addresses.js";
 import { entryFor } from "./agent-entry.js";
@@ -36,6 +37,7 @@ export async function joinAgent(
 ): Promise<readonly string[]> {
   const { machine } = joiner;
   const { agent: file, tls } = machine.paths;
+  if (!offer.isRunning) await refuseHostWithCa(machine);
   const checked = await ownHosts(offer.groups.flatMap(({ hosts }) => hosts).filter((one) => isIP(one) !== 0));
   const host = options.host ?? checked[0] ?? joiner.route.localAddress;
   const prompter = new Prompter();

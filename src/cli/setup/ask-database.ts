@@ -1,19 +1,34 @@
 /**
  * Notices that the service is a database, and asks whether agents should manage it.
  *
- * A script answers from a pipe, line by line, and does not expect these questions. So it must give --loss.
+ * A script answers from a pipe, line by line, and does not expect these questions. So it must give --loss, or
+ * --stateless.
  */
 import { askLoss } from "../database/loss.js";
-import { beforeChecks, productName, recognizeDatabase, USUAL_PORTS } from "../database/recognize.js";
+import {
+  beforeChecks,
+  type DatabaseProduct,
+  productName,
+  recognizeDatabase,
+  USUAL_PORTS,
+} from "../database/recognize.js";
 import { usageError } from "../exit-codes.js";
 import { type Prompter, parseYesOrNo } from "./prompt.js";
-import { GUIDED, type ServiceOptions } from "./questions.js";
+import { QUESTIONS, type ServiceOptions } from "./questions.js";
 
 interface Talk {
   readonly options: ServiceOptions;
   readonly prompter: Prompter;
   readonly say: (text: string) => void;
+  readonly files?: "online" | "offline" | undefined;
 }
+
+/** For a server that cannot be asked. */
+const BY_PORT: Readonly<Record<number, DatabaseProduct>> = {
+  5432: "postgresql",
+  3306: "mysql",
+  6379: "redis",
+};
 
 /** The first usual port at which a database answers, as an answer to the question for the check. */
 export async function databasePortAt(
@@ -27,12 +42,15 @@ export async function databasePortAt(
 
 /** The group's `data`; undefined: agents manage no database. `port`: null if the check is more than a port. */
 export async function askDatabase(
-  { options: { loss }, prompter, say }: Talk,
+  { options: { loss, stateless }, prompter, say, files }: Talk,
   [host = "", ...others]: readonly string[],
   port: number | null,
 ): Promise<object | undefined> {
-  const product = port === null || others.length > 0 ? null : await recognizeDatabase({ host, port });
-  if (product === null) {
+  const found = port === null || files === "offline" ? null : await recognizeDatabase({ host, port });
+  // At any other port, only the agent can tell whether its database waits for a standby.
+  const unseen = files === "offline" && loss !== undefined ? "postgresql" : null;
+  const product = port === null ? null : (found ?? BY_PORT[port] ?? unseen);
+  if (product === null || (others.length > 0 && loss !== undefined)) {
     if (loss === undefined) return undefined;
     throw usageError(
       `--loss is ${JSON.stringify(loss)}, but the check finds no database at ${host}: give one host for each site, and --check with the plain port of PostgreSQL, MySQL, MariaDB, Redis or Valkey; nothing was written`,
@@ -40,14 +58,14 @@ export async function askDatabase(
   }
   const caution = beforeChecks(product);
   if (caution !== null) say(caution);
-  if (loss === undefined && !process.stdin.isTTY) {
-    say(
-      `warning: this is ${productName(product)}, and nothing will promote its standby: --loss lets agents do that.`,
+  if (stateless) return undefined;
+  if (loss === undefined && !process.stdin.isTTY)
+    throw usageError(
+      `--loss is missing: port ${port} is a database's (${productName(product)}), and nothing would promote its standby. Give --loss with what a failover may lose, or --stateless for a cache; nothing was written`,
     );
-    return undefined;
-  }
+  if (others.length > 0) return undefined;
   const text = `This is ${productName(product)}. Should Pointsman replicate it, and promote the standby?`;
   const isManaged =
-    loss !== undefined || (await prompter.ask({ ...GUIDED.loss, text, parse: parseYesOrNo }, "yes"));
+    loss !== undefined || (await prompter.ask({ ...QUESTIONS.loss, text, parse: parseYesOrNo }, "yes"));
   return isManaged ? askLoss(product, prompter, loss) : undefined;
 }

@@ -8,12 +8,12 @@ import { listed } from "../../text/words.js";
 import { PORTS, type Setup, type Site } from "./guided-file.js";
 import { parseHost } from "./options.js";
 import { type Prompter, refuse } from "./prompt.js";
-import { GUIDED, needsTieBreaker, type ServiceOptions } from "./questions.js";
+import { type InitOptions, needsTieBreaker, QUESTIONS } from "./questions.js";
 
 export async function askWitness(
-  talk: { readonly move: string; readonly options: ServiceOptions; readonly prompter: Prompter },
+  talk: { readonly move: string; readonly options: InitOptions; readonly prompter: Prompter },
   sites: readonly Site[],
-): Promise<Pick<Setup, "host" | "site">> {
+): Promise<Setup["witnesses"][number]> {
   const { move, options, prompter } = talk;
   const isFixed = (host: string): boolean => ![move.replace(/\/.*/, ""), "0.0.0.0", "::"].includes(host);
   const own = (await ownAddresses(sites[1]?.hosts[0] ?? "")).filter(isFixed);
@@ -22,7 +22,7 @@ export async function askWitness(
   const choice = mayBreakTies ? `${ids.join(", ")}, or none for the tie-breaker` : `one of ${ids.join(", ")}`;
   const site = await prompter.ask(
     {
-      ...GUIDED.site,
+      ...QUESTIONS.site,
       text: `Site of this machine: ${choice}?`,
       parse: (text) =>
         ids.includes(text) ? text : text === "none" && mayBreakTies ? undefined : refuse(`Give ${choice}.`),
@@ -38,7 +38,7 @@ export async function askWitness(
   };
   const text = `Address of this machine for the other witnesses? It has ${listed(own) || "none"}.`;
   const given = options.host ?? (own.length === 1 ? own[0] : undefined);
-  return { site, host: await prompter.ask({ ...GUIDED.host, text, parse }, own[0], given) };
+  return { site, host: await prompter.ask({ ...QUESTIONS.host, text, parse }, own[0], given) };
 }
 
 /** This machine's address on the way to `host`, followed by its others of that family. Sends nothing. */

@@ -8,25 +8,20 @@ import { readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { stringify } from "yaml";
 import { AdminClient } from "../../client/admin-client.js";
-import { parseConfig } from "../../config/config.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { shellWord } from "../../io/exec/shell-word.js";
-import { printableLine } from "../../io/log/printable.js";
 import { pathsIn } from "../../io/tls/credentials.js";
-import { formatPath } from "../../schema/problem.js";
 import { columns } from "../../text/table.js";
 import type { Cli } from "../../text/terminal.js";
 import { noteBlockedPorts } from "../check/firewall/witness.js";
-import { usageError } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { pathExists } from "../path-exists.js";
 import { describeLogin, ensureDashboardLogin } from "./dashboard-login.js";
-import { askSetup } from "./dialogue.js";
-import { CONFIRM, guidedFile, movedIn } from "./guided-file.js";
-import { refusal } from "./init.js";
+import { askSetup, CONFIRM_NOTE, requireValid, sayTo } from "./dialogue.js";
+import { guidedFile, movedIn, NO_FENCE, withKeyAt } from "./guided-file.js";
 import { Machine } from "./machine.js";
-import { Prompter, reasonOf } from "./prompt.js";
-import { type GuidedOptions, needsTieBreaker, QUESTIONS } from "./questions.js";
+import { ETC, TLS_FOLDER } from "./options.js";
+import { type InitOptions, needsTieBreaker } from "./questions.js";
 import { createFolder, refuseToReplace } from "./tls-folder.js";
 
 const IN_USE = "this machine is already set up. To add a service to its cluster, use `pointsman add`";
@@ -35,16 +30,13 @@ const DATA_LOST =
   "this machine's witness has no data. If its cluster still runs, use `pointsman invite witness --replace` on another witness; to start over, move this file away";
 
 /** `wanted`: the name or address, if the command line has it. Throws `CliError`. */
-export async function guidedInit(
-  wanted: string | undefined,
-  options: GuidedOptions,
-  cli: Cli,
-): Promise<void> {
-  const machine = await Machine.open("witness", options.out);
+export async function guidedInit(wanted: string | undefined, options: InitOptions, cli: Cli): Promise<void> {
+  const machine = await Machine.open("witness", options.out, options.dir);
   const { paths } = machine;
   const begun = movedIn(await readFile(paths.config, "utf8").catch(() => ""));
   const isRepeated = begun !== undefined && begun === (wanted ?? begun);
-  if (!isRepeated) await writeConfig(machine, wanted, options, cli);
+  // A repeated run no longer knows the units, so `join` asks for them.
+  const units = isRepeated ? [] : await writeConfig(machine, wanted, options, cli);
   const config = await loadConfigOrThrow(paths.config);
   const [witness, ...others] = config.witnesses;
   // A witness that joined has the same first line.
@@ -66,18 +58,16 @@ export async function guidedInit(
   const dashboard =
     witness.dashboard == null ? null : await ensureDashboardLogin(machine, client, witness.dashboard);
 
-  const next = nextCommands(machine, config);
+  const next = nextCommands(machine, config, units);
   const observed = config.groups.map(({ id }) => id).join(", ");
   const notes = [
     `${witness.id} runs at ${witness.peers[0]}. It only observes ${observed}: nothing changes until you enable it.`,
-    `A service that refuses connections for ${CONFIRM} counts as down: raise \`confirm\` if yours takes longer to restart.`,
-    ...(hasAgents(config)
-      ? []
-      : [
-          "There is no fence: without agents, a site that is cut off keeps serving the clients that reach it.",
-        ]),
+    CONFIRM_NOTE,
+    ...(hasAgents(config) ? [] : [NO_FENCE]),
     ...(dashboard === null ? [] : [describeLogin(dashboard)]),
-    `Copy ${paths.authority} to your secret store: replacing this machine needs it.`,
+    options.dir === undefined
+      ? `Copy ${paths.authority} to your secret store: replacing this machine needs it.`
+      : `When all machines have joined, move ${paths.authority} to your secret store: it can issue any identity.`,
   ];
   if (options.json) {
     const [files, commands] = [[paths.config, paths.tls, paths.authority], next.map(([command]) => command)];
@@ -85,39 +75,25 @@ export async function guidedInit(
   } else cli.out([...notes, "", "Next:", ...columns(next).map((line) => `  ${line}`)].join("\n"));
 }
 
+/** Resolves with the units that may run only at the primary. */
 async function writeConfig(
   machine: Machine,
   wanted: string | undefined,
-  options: GuidedOptions,
+  options: InitOptions,
   cli: Cli,
-): Promise<void> {
+): Promise<readonly string[]> {
   const { paths } = machine;
   await refuseToReplace(paths.config, IN_USE);
   const data = (await machine.hasData()) ? [paths.data] : [];
   for (const path of [...data, paths.authority, ...Object.values(pathsIn(paths.tls, "witness"))])
     await refuseToReplace(path, "it belongs to an earlier cluster; move it away if you no longer need that");
-  const prompter = new Prompter();
-  try {
-    const text = "DNS name that clients use, or a virtual address such as 10.0.0.10/24?";
-    const move = await prompter.ask({ ...QUESTIONS.move, flag: "the name", text }, undefined, wanted);
-    const keyPath = join(paths.etc, "tsig.key");
-    const say = (lines: string): void => cli.note(lines.split("\n").map(printableLine).join("\n"));
-    const setup = await askSetup({ move, options, prompter, say, keyPath }).catch(reasonOf);
-    if (typeof setup === "string") throw usageError(setup);
-    const { route } = setup;
-    const file = guidedFile({
-      ...setup,
-      route: route && { ...route, key: { ...route.key, secretFile: keyPath } },
-    });
-    const parsed = parseConfig(file, paths.config);
-    if (parsed.kind === "refused") throw refusal(parsed.errors);
-    for (const { path, message, remedy } of parsed.warnings)
-      say(`warning: ${formatPath(path)} ${message}. ${remedy}`);
-    if (route !== undefined) await machine.copySecret(route.key.secretFile, keyPath, "base64");
-    await machine.install(paths.config, file, "everyone");
-  } finally {
-    prompter.close();
-  }
+  const keyPath = join(paths.etc, "tsig.key");
+  const setup = await askSetup(wanted, options, keyPath, cli);
+  const file = guidedFile(withKeyAt(setup, keyPath));
+  requireValid(file, paths.config, sayTo(cli));
+  if (setup.route !== undefined) await machine.copySecret(setup.route.key.secretFile, keyPath, "base64");
+  await machine.install(paths.config, file, "everyone");
+  return setup.units ?? [];
 }
 
 async function installCertificates(
@@ -152,11 +128,15 @@ function hasAgents({ groups }: ClusterConfig): boolean {
 }
 
 /** Each with a comment. */
-function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig): string[][] {
+function nextCommands(
+  { isStandard, paths }: Machine,
+  config: ClusterConfig,
+  units: readonly string[],
+): string[][] {
   const own = config.witnesses[0]?.site ?? null;
   const sites = config.sites.map(({ id }) => id);
   const invite = (words: string, why: string): string[] => [
-    `pointsman invite ${words}${isStandard ? "" : ` --dir ${shellWord(paths.authority)}`}`,
+    `pointsman invite ${words}${paths.authority === join(ETC, TLS_FOLDER) ? "" : ` --dir ${shellWord(paths.authority)}`}`,
     `# ${why}`,
   ];
   return [
@@ -170,7 +150,10 @@ function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig): st
           invite("witness", `for the tie-breaker, at ${sites.length === 2 ? "a third" : "another"} location`),
         ]),
     ...(hasAgents(config) ? sites : []).map((id) =>
-      invite(`agent --site ${id}`, `for the service's host at site ${id}`),
+      invite(
+        `agent --site ${id}${units.length === 0 ? "" : ` --units ${shellWord(units.join())}`}`,
+        `for the service's host at site ${id}`,
+      ),
     ),
   ];
 }

@@ -1,104 +1,124 @@
-/** Writes everything for an initial deployment into one folder, with the commands that copy it to the machines. */
+/** `init --witnesses`: writes the files of all machines into one folder, and prints the commands that deploy them. */
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
-import { parseConfig } from "../../config/config.js";
-import { foundingPath } from "../../config/founding-path.js";
+import { SERVICE_USER } from "../../config/service-user.js";
 import { shellWord } from "../../io/exec/shell-word.js";
+import { addressesOf } from "../../io/net/addresses-of.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
-import { isMachine } from "../../io/tls/verify.js";
-import type { ConfigProblem } from "../../schema/problem.js";
-import { type CliError, usageError } from "../exit-codes.js";
+import type { Cli } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
+import { agentFile, agentsOf } from "./agent-files.js";
 import { copyLines, keepSafe, sshTarget } from "./copy-lines.js";
-import { firstFiles, TSIG_FILE } from "./first-files.js";
-import { TLS_FOLDER } from "./options.js";
-import { type Answers, movesAddress } from "./questions.js";
+import { askSetup, CONFIRM_NOTE, refusal, requireValid, sayTo } from "./dialogue.js";
+import { agentLines, agentPath, allowFirstStart, CONFIG_NAME, witnessLine } from "./first-start.js";
+import { embeddedZone, guidedFile, NO_FENCE, needsAgents, type Setup, withKeyAt } from "./guided-file.js";
+import { ETC, TLS_FOLDER } from "./options.js";
+import type { InitOptions } from "./questions.js";
 import { createFolder, type Issued, refuseToReplace, save } from "./tls-folder.js";
 
-/** The result; also its JSON form. */
-export interface Deployment {
-  readonly files: readonly string[];
-  readonly issued: readonly Issued[];
-  /** Lines for a shell, which copy the files and start the processes. */
-  readonly commands: readonly string[];
-  /** What the operator still has to do or know. */
-  readonly notes: readonly string[];
-}
+const KEY_PATH = `${ETC}/tsig.key`;
 
 /** Overwrites nothing, and writes nothing that the checks would refuse. Throws `CliError`. */
-export async function writeDeployment(answers: Answers, out: string, admin: string): Promise<Deployment> {
-  const { configuration, agents, delegation } = firstFiles(answers);
-  const file = join(out, "pointsman.yaml");
-  const folder = join(out, TLS_FOLDER);
-  const agentFile = (name: string): string => join(out, `agent-${name}.yaml`);
-  const parsed = parseConfig(configuration, file);
-  if (parsed.kind === "refused") throw refusal(parsed.errors);
-  for (const { name, text } of agents) {
-    const agent = parseAgentConfig(text, agentFile(name));
-    if (agent.kind === "refused") throw refusal(agent.errors);
+export async function writeDeployment(
+  wanted: string | undefined,
+  options: InitOptions,
+  cli: Cli,
+): Promise<void> {
+  const { out = ".", dir: folder = join(out, TLS_FOLDER) } = options;
+  const file = join(out, CONFIG_NAME);
+  const requireFree = (path: string): Promise<void> =>
+    refuseToReplace(path, "give another folder with --out");
+  await requireFree(file);
+  const setup = await askSetup(wanted, options, KEY_PATH, cli);
+  const agents = agentsOf(setup);
+  const bySite = new Map<string, string[]>();
+  for (const { name, site } of agents)
+    if (name !== site) bySite.set(site, [...(bySite.get(site) ?? []), name]);
+  const texts = new Map([[file, guidedFile(withKeyAt(setup, KEY_PATH), bySite)]]);
+  const config = requireValid(texts.get(file) ?? "", file, sayTo(cli));
+  const named = setup.witnesses.flatMap(({ host }) => (isIP(host) === 0 ? host : []));
+  const sources = options.despiteChecks ? [] : (await Promise.all(named.map(addressesOf))).flat();
+  for (const agent of agents) {
+    const [path, text] = [agentPath(out, agent.name), agentFile(agent, setup, config, sources)];
+    const parsed = parseAgentConfig(text, path);
+    if (parsed.kind === "refused") throw refusal(parsed.errors);
+    await requireFree(path);
+    texts.set(path, text);
   }
-  const texts = new Map([
-    [file, configuration],
-    ...agents.map(({ name, text }) => [agentFile(name), text] as const),
-  ]);
-  for (const path of texts.keys()) await refuseToReplace(path, "give another folder with --out");
-  const issued = await createFolder(folder, parsed.config, admin);
+  const issued = await createFolder(folder, config, options.admin);
   for (const [path, text] of texts) await save(path, text, 0o644);
+  await allowFirstStart(
+    out,
+    agents.map(({ name }) => name),
+  );
 
+  const keyFile =
+    options.keyFile === undefined && options.despiteChecks ? undefined : setup.route?.key.secretFile;
   const linesOf = (one: Issued): string[] => {
-    if (!isMachine(one.kind)) return copyLines([one], TLS_DIRECTORY);
-    const agent = agents.find(({ name }) => one.kind === "agent" && name === one.name);
-    const at = { ...one, hosts: agent === undefined ? one.hosts : [agent.host] };
-    const [from, to, start] =
-      agent === undefined
-        ? [file, "pointsman.yaml", `systemctl enable --now pointsman@${one.name}`]
-        : [agentFile(one.name), "agent.yaml", "systemctl enable --now pointsman-agent"];
-    return [
-      ...copyLines([at], TLS_DIRECTORY),
-      ...(agent === undefined
-        ? []
-        : [`ssh ${sshTarget(at)} 'umask 077 && cat > ${foundingPath(agent.name)}' < ${shellWord(file)}`]),
-      `ssh ${sshTarget(at)} 'umask 022 && cat > /etc/pointsman/${to} && ${start}' < ${shellWord(from)}`,
-    ];
+    const hosts =
+      one.kind === "agent" ? agents.flatMap(({ name, host }) => (name === one.name ? host : [])) : one.hosts;
+    const target = sshTarget({ ...one, hosts });
+    const lines = copyLines([{ ...one, hosts }], TLS_DIRECTORY);
+    if (one.kind === "agent") return [...lines, ...agentLines(out, one.name, target)];
+    if (one.kind !== "witness") return lines;
+    if (keyFile !== undefined)
+      lines.push(
+        `ssh ${target} 'umask 077 && cat > ${KEY_PATH} && chown ${SERVICE_USER} ${KEY_PATH}' < ${shellWord(keyFile)}`,
+      );
+    return [...lines, witnessLine(out, one.name, target)];
   };
-  // Agents first: they tell the witnesses which host already has the address. Until the witnesses answer, a copy of
-  // their file tells the agents which groups to leave alone.
-  const inOrder = [
-    ...issued.filter(({ kind }) => kind === "agent"),
-    ...issued.filter(({ kind }) => kind !== "agent"),
-  ];
-  const addresses = parsed.config.witnesses.map((witness) => witness.admin).join(",");
-  return {
-    files: [...texts.keys(), folder],
-    issued,
-    commands: [...inOrder.flatMap(linesOf), `export POINTSMAN_ADDRESS=${shellWord(addresses)}`],
-    notes: [...routeNotes(answers, delegation), keepSafe(folder)],
-  };
-}
-
-function routeNotes(answers: Answers, delegation: readonly string[]): string[] {
-  if (movesAddress(answers))
-    return [
-      "Prepare the hosts that serve first, as docs/guides/agents.md says: they need Pointsman and nftables.",
-      `Let these hosts reach each other on TCP port ${AGENT_PORT}, so that the primary keeps serving without any witness.`,
-    ];
-  return [
-    delegation.length > 0
+  const addresses = config.witnesses.map(({ admin }) => admin).join();
+  const commands = [...issued.flatMap(linesOf), `export POINTSMAN_ADDRESS=${shellWord(addresses)}`];
+  const notes = [
+    ...(setup.route !== undefined && keyFile === undefined
       ? [
-          "When `pointsman status` shows a primary, delegate the name to the witnesses in its parent zone:",
-          ...delegation,
-        ].join("\n  ")
-      : `Each witness needs the key "pointsman" of your name server in ${TSIG_FILE}; docs/guides/dns.md has the steps.`,
-    "A site that is cut off keeps serving clients that still reach it, unless you add agents (docs/guides/agents.md).",
+          `Each witness needs the key "${setup.route.key.name}" of your name server in ${KEY_PATH}; docs/guides/dns.md has the steps.`,
+        ]
+      : []),
+    ...agentNotes(setup, sources.length === 0 ? named : []),
+    CONFIRM_NOTE,
+    `The cluster only observes: nothing is blocked or moved before \`pointsman enable ${setup.cluster}\`.`,
+    ...delegationNotes(setup),
+    keepSafe(folder),
   ];
+  const files = [...texts.keys(), folder];
+  if (options.json) return cli.json({ files, issued, commands, notes });
+  cli.note(`Wrote ${listed(files)}. These commands copy them to the machines and start Pointsman there:\n`);
+  cli.out(commands.join("\n"));
+  cli.note(`\n${notes.join("\n")}`);
 }
 
-export function refusal(errors: readonly ConfigProblem[]): CliError {
-  const lines = errors.map(
-    ({ path, message, value, remedy }) =>
-      `  ${path} ${message}${value === null ? "" : ` (${value})`}. ${remedy}`,
-  );
-  return usageError(
-    ["these answers do not yield a valid configuration, and nothing was written:", ...lines].join("\n"),
-  );
+/** `unresolved`: the witnesses whose addresses are unknown. */
+function agentNotes(setup: Setup, unresolved: readonly string[]): string[] {
+  if (!needsAgents(setup)) return [NO_FENCE];
+  const notes = [
+    `The service's hosts need Pointsman and nftables, and must reach each other on TCP port ${AGENT_PORT} (docs/guides/agents.md).`,
+  ];
+  if (setup.data !== undefined)
+    notes.push(
+      "Before you run the commands, append `database` to each agent's file (docs/guides/database-files.md).",
+    );
+  if (!setup.move.includes("/"))
+    notes.push(
+      "A standby will shut the `ports` in its agent's file, which include 80 and 443. Add any other port that clients use.",
+      ...unresolved.map(
+        (host) => `Add the address of ${host} to their \`ports.allow\`, or it sees the standby as dead.`,
+      ),
+    );
+  return notes;
+}
+
+function delegationNotes(setup: Setup): string[] {
+  const zone = embeddedZone(setup);
+  if (zone === undefined) return [];
+  const lines = [
+    "After that, delegate the name to the witnesses in its parent zone:",
+    ...zone.nameServers.map((server) => `${setup.move}. NS ${server}.`),
+    ...Object.entries(zone.records).map(
+      ([server, glue]) => `${server}. ${Object.entries(glue).flat().join(" ")}`,
+    ),
+  ];
+  return [lines.join("\n  ")];
 }

@@ -52,7 +52,12 @@ export class Machine {
   readonly hasSystemd: boolean;
   readonly #witnessUser: Owner | null;
 
-  private constructor(out: string | undefined, hasSystemd: boolean, witnessUser: Owner | null) {
+  private constructor(
+    out: string | undefined,
+    dir: string | undefined,
+    hasSystemd: boolean,
+    witnessUser: Owner | null,
+  ) {
     const etc = resolve(out ?? ETC);
     const data = out === undefined ? "/var/lib/pointsman" : join(etc, "data");
     this.paths = {
@@ -61,7 +66,7 @@ export class Machine {
       local: join(etc, "pointsman-local.yaml"),
       agent: join(etc, "agent.yaml"),
       tls: join(etc, "tls"),
-      authority: join(etc, TLS_FOLDER),
+      authority: resolve(dir ?? join(etc, TLS_FOLDER)),
       data,
       socket: join(data, "admin.sock"),
     };
@@ -71,8 +76,8 @@ export class Machine {
   }
 
   /** Checks for root, the user and the unit, and writes nothing. Call it before the first question. */
-  static async open(role: "witness" | "agent", out: string | undefined): Promise<Machine> {
-    if (out !== undefined) return new Machine(out, false, null);
+  static async open(role: "witness" | "agent", out: string | undefined, dir?: string): Promise<Machine> {
+    if (out !== undefined) return new Machine(out, dir, false, null);
     if (process.geteuid?.() !== 0)
       throw notReady(
         `writing to ${ETC} needs root: use sudo (init and join also take a folder of your own, with --out)`,
@@ -83,7 +88,12 @@ export class Machine {
     const unit = role === "witness" ? "pointsman@.service" : "pointsman-agent.service";
     if (hasSystemd && !(await tool("systemctl", "list-unit-files", "--full", unit)).text.includes(unit))
       throw notReady(`systemd has no unit ${unit}: ${INSTALL}`);
-    return new Machine(out, hasSystemd, uid.ok ? { uid: Number(uid.text), gid: Number(gid.text) } : null);
+    return new Machine(
+      out,
+      dir,
+      hasSystemd,
+      uid.ok ? { uid: Number(uid.text), gid: Number(gid.text) } : null,
+    );
   }
 
   /** Whether a witness has run here. */

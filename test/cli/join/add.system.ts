@@ -102,7 +102,7 @@ test("an interrupted add leaves an observed group that cannot be enabled, and co
 });
 
 test("a database is added without its standby, and only with --loss", async (t) => {
-  const { shown, offered } = await cluster(t);
+  const { line, shown, offered } = await cluster(t);
   const [here, there] = ["127.0.0.3", "127.0.0.4"];
   // PostgreSQL's answer to a request for TLS.
   const port = await listen(t, [here], (socket) => socket.once("data", () => socket.end("N")));
@@ -117,8 +117,8 @@ test("a database is added without its standby, and only with --loss", async (t) 
   assert.deepEqual(parse(await shown()).groups.db.data, { loss: "none", confirmCrash: false });
 
   const other = words.replace(".51", ".52").replace("name db", "name db2 --units none --despite-checks");
-  const { ended } = await offered(other);
-  assert.match(ended.stderr, /nothing will promote its standby: --loss/);
+  refused(await run(line(other)), /--loss is missing.*nothing would promote.*--stateless/);
+  await offered(`${other.replace(" --agents db-b,db-a", "")} --stateless`);
   assert.equal(parse(await shown()).groups.db2.data, undefined);
 });
 

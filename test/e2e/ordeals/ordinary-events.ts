@@ -24,7 +24,7 @@ const OPTIONS: DeploymentOptions = {
   edit: (document) => {
     document.timings = LONG_LEASE;
     const { sites } = document.groups[GROUP] as { sites: Record<string, { targets: { service: object } }> };
-    // `init` writes `confirm` at each target, which wins over `probes`.
+    // The deployment has `confirm` at each target, which wins over `probes`.
     for (const { targets } of Object.values(sites)) Object.assign(targets.service, PATIENT_PROBES);
   },
 };

@@ -44,7 +44,7 @@ export class Pages {
     return command.text;
   }
 
-  /** Types it, with the reader's own names for the page's, and confirms any question. Every line must succeed. */
+  /** Types it, with the reader's own names for the page's, and accepts what it proposes. Every line must succeed. */
   type(
     machine: Machine,
     page: string,
@@ -56,7 +56,7 @@ export class Pages {
       this.take(page, part),
     );
     const terminal = machine.type(`set -e\n${text}`, (line) =>
-      /\[y\/N\]|\[Y\/n\]/.test(line) ? "y" : undefined,
+      /\[y\/N\]|\[Y\/n\]/.test(line) ? "y" : line === "> " ? "" : undefined,
     );
     return terminal.succeeds().finally(() => this.#outputs.push(general(terminal.output)));
   }

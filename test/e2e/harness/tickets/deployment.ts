@@ -1,6 +1,6 @@
 /**
  * A cluster as an operator sets it up: `pointsman init` writes the files for a virtual address, they are copied to
- * three hosts, and the supplied units run there. Site a becomes primary.
+ * three hosts, and the supplied units run there. The group is enabled from the start, so site a becomes primary.
  *
  * Admin ports and dashboards are also reached over the management link, because tests cut the witnesses' network.
  */
@@ -31,13 +31,14 @@ import { type Comparison, expectTrueStatus, type Outcome } from "../../../suppor
 import { until } from "../../../support/until.js";
 import { commandIn, isThisBuild } from "../../../upgrade/packages.js";
 import { command, type Ended } from "../command.js";
+import { writeFiles } from "./first-files.js";
 import { tellsOfShutting } from "./gate-log.js";
 import { Host } from "./host.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
 import { GROUP } from "./scene.js";
 import { Systemd } from "./systemd.js";
 import { Unit } from "./unit.js";
-import { HTTP_PORT, serviceWords, Watched } from "./watched.js";
+import { serviceWords, Watched } from "./watched.js";
 
 /** The three hosts, by their number in the lab. */
 export const PLACE = { ...HOST, c: 3 } as const;
@@ -66,7 +67,7 @@ export interface DeploymentOptions {
   readonly root: string;
   /** How long a packet takes from one host to another. Default: no delay. Unit: ms. */
   readonly delayMs?: number;
-  /** Changes the witnesses' file before it is copied. Default: it stays as `init` wrote it. */
+  /** Changes the witnesses' file before it is copied. Default: it stays as `writeFiles` returns it. */
   readonly edit?: ((document: Written, network: TicketsNetwork) => void | Promise<void>) | undefined;
   /** True: witnesses run as an ordinary user, as their unit says. Default: as root, so hooks can use a test's files. */
   readonly unprivileged?: boolean;
@@ -333,31 +334,13 @@ export class Deployment extends Watched {
     if (delayMs !== undefined) await lab.delay(delayMs);
     const address = (place: Place): string => lab.address(PLACE[place]);
     const isSite = (place: Place): place is HostName => sites.some((site) => site === place);
-    const flags = {
-      cluster: GROUP,
-      sites: sites.join(),
-      witnesses: PLACES.map(address).join(),
-      services: sites
-        .map((host) =>
-          service === undefined
-            ? `http://${address(host)}:${HTTP_PORT}/`
-            : `${address(host)}:${service.port}`,
-        )
-        .join(),
-      move: `${VIP}/24`,
-      interface: "lan0",
-      admin: "operator",
-      out: directory,
-    };
-    const words = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
-    const { exit, stderr } = await command(["init", ...words], { script: commandIn(root) });
-    assert.equal(exit, 0, stderr);
-    if (edit !== undefined) {
-      const file = join(directory, "pointsman.yaml");
-      const document = parse(readFileSync(file, "utf8")) as Written;
-      await edit(document, this.network);
-      writeFileSync(file, stringify(document));
-    }
+    const document = await writeFiles(root, directory, {
+      sites: Object.fromEntries(sites.map((site) => [site, address(site)])),
+      witnesses: PLACES.map(address),
+      port: service?.port,
+    });
+    await edit?.(document, this.network);
+    writeFileSync(join(directory, "pointsman.yaml"), stringify(document));
 
     for (const place of PLACES) {
       const disk = place === "c" && diskOfC !== undefined ? mkdtempSync(join(diskOfC, "lib-")) : undefined;
