@@ -3,6 +3,7 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../config/agent-file.js";
+import type { GroupResources } from "../config/host-config.js";
 import type { DataJob } from "../core/agent/database/job.js";
 import type { DataFacts } from "../core/model/database/data.js";
 import type { StepOutcome } from "../core/model/state.js";
@@ -11,7 +12,7 @@ import { abortAfter } from "../io/deadline.js";
 import { replaceFile } from "../io/files.js";
 import type { Log } from "../io/log/log.js";
 import { failed } from "../io/outcome.js";
-import type { Database, JobOutcome } from "../kinds/databases/contract.js";
+import type { Database, DatabasePlace, JobOutcome } from "../kinds/databases/contract.js";
 import { diskWarnings } from "../kinds/databases/disks.js";
 import type { DatabaseConfig } from "../kinds/databases/drivers.js";
 import { passwordCautions } from "../kinds/databases/password.js";
@@ -37,23 +38,28 @@ export function databaseStateDir({ dataDir }: AgentConfig, group: string): strin
   return join(dataDir, "databases", group);
 }
 
+export function placeOf(
+  config: AgentConfig,
+  { group, addresses, intended = [] }: GroupResources,
+): DatabasePlace {
+  return {
+    group,
+    site: config.site,
+    stateDir: databaseStateDir(config, group),
+    addresses: addresses.map(({ address }) => address),
+    intended,
+    hasLease: hasTimeLeft(new DatabaseGuard(config, group).deadline.file),
+  };
+}
+
 /** By group, for those that have one. Changes nothing. */
 export async function openDatabases(config: AgentConfig): Promise<ReadonlyMap<string, Database>> {
-  const { groups, site } = config;
   const opened = new Map<string, Database>();
-  for (const { group, database, addresses, intended = [] } of groups) {
-    if (database === undefined) continue;
+  for (const resources of config.groups) {
+    if (resources.database === undefined) continue;
     // Other agents start sooner without the drivers.
     const { openDatabase } = await import("../kinds/databases/drivers.js");
-    const place = {
-      group,
-      site,
-      stateDir: databaseStateDir(config, group),
-      addresses: addresses.map(({ address }) => address),
-      intended,
-      hasLease: hasTimeLeft(new DatabaseGuard(config, group).deadline.file),
-    };
-    opened.set(group, openDatabase(database, place));
+    opened.set(resources.group, openDatabase(resources.database, placeOf(config, resources)));
   }
   return opened;
 }
@@ -198,6 +204,7 @@ export class HostedDatabase {
     const unguarded = await this.#unguarded;
     return [
       ...(unguarded === null ? [] : [unguarded]),
+      ...((await this.database.exposures?.()) ?? []).map(({ fault }) => fault),
       ...(await diskWarnings(await this.database.directories(), this.#writes.disks.findings)),
       ...(await this.database.check(isSynchronous)),
       ...(await passwordCautions(this.#config)),

@@ -131,6 +131,12 @@ function partsOf(job: Job, seed: number): Job[] {
       name: `${job.name}#${name}`,
       cases: [`the guided path leads ${name} to a failover`],
     }));
+  if (job.name === "test/e2e/guided-exposure.slow.ts")
+    return Object.keys(LAB_DATABASES).map((name) => ({
+      ...job,
+      name: `${job.name}#${name}`,
+      cases: [`${name} is never opened to more clients, and replicates encrypted`],
+    }));
   const server = SERVERS.find(({ name }) => job.name === `test/e2e/databases/${name}.slow.ts`);
   if (server === undefined) return [job];
   return batchesOf(server, seed).map(({ cases, isRepeat, isRandom }) => ({

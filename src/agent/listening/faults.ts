@@ -13,11 +13,15 @@ const DNS_PORT = 53;
 const WILDCARDS: readonly (readonly [RegExp, string])[] = [
   [/^systemd$|\.socket$/, "give `ListenStream` only the port"],
   [/^patroni/, "set `postgresql.listen` to `*` and the port"],
-  [/^post(gres|master)/, "set `listen_addresses = '*'`"],
-  [/^(mysql|mariadb)/, "set `bind-address = *`"],
-  [/^(redis|valkey)/, "set `bind * -::*`"],
   [/^(nginx|apache2|httpd)/, "give `listen` only the port"],
   [/^haproxy/, "give `bind` only the port"],
+];
+
+/** A database's list of addresses keeps strangers out, so it gets only the one that it lacks. */
+const LISTS: readonly (readonly [RegExp, string])[] = [
+  [/^post(gres|master)/, "listen_addresses"],
+  [/^(mysql|mariadb)/, "bind-address"],
+  [/^(redis|valkey)/, "bind"],
 ];
 
 /** A candidate that no socket of its port would serve. */
@@ -69,6 +73,9 @@ function remedyFor(program: string, address: string, own: readonly BoundSocket[]
   // Such a wildcard can only be that of the other family.
   if (own.some((one) => one.address === "0.0.0.0" || one.address === "::"))
     return `let it listen on IPv${version} too`;
+  const list = LISTS.find(([name]) => name.test(program))?.[1];
+  if (list !== undefined)
+    return `add that address to \`${list}\`, and set net.ipv${version}.ip_nonlocal_bind=1`;
   const wildcard = WILDCARDS.find(([name]) => name.test(program))?.[1] ?? "bind it to all addresses";
   return `${wildcard}, or add that address and set net.ipv${version}.ip_nonlocal_bind=1`;
 }

@@ -256,7 +256,9 @@ async function checkDatabases(config: AgentConfig, isFirst: boolean): Promise<Ho
     const more = (await database.check(true, isFirst)).filter(
       (one) => !faults.some(({ message }) => message === one.message),
     );
+    const exposures = (await database.exposures?.()) ?? [];
     const found = [
+      ...exposures.map(({ fault, isOpenToAll }) => ({ what, problem: fault.message, isNeeded: isOpenToAll })),
       ...faults.map(({ message, blocks }) => ({ what, problem: message, isNeeded: blocks })),
       ...more.map(({ message }) => warning(`${what}, if it has \`loss: none\``, message)),
       ...units.map((fault) => ({ what, problem: fault.message, isNeeded: !isCaution(fault) })),

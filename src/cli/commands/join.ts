@@ -36,6 +36,10 @@ export function registerJoin(program: Command, cli: Cli): void {
       "join although a key or a hook fails here, or the site's checks go to another host",
       false,
     )
+    .option(
+      "--private-link",
+      "for a database: the link between the sites is private, so do not set up TLS for replication",
+    )
     .option("--out <folder>", "write to this folder instead of /etc/pointsman, and start nothing")
     .option("--json", "print machine-readable JSON", false)
     .action(async (witness: string, invitation: readonly string[], options: JoinOptions) => {

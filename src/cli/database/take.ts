@@ -1,8 +1,8 @@
 /**
  * Prepares this host's database for its agent, and finds the `database` block of the agent's file.
  *
- * It writes only passwords, and PostgreSQL's profile. Whatever the server lacks is printed as a script, which runs only
- * if a person at a terminal agrees.
+ * It writes only passwords, certificate files that nothing uses yet, and PostgreSQL's profile. What the server lacks
+ * is printed as a script, which runs only if a person at a terminal agrees.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { siteId } from "../../core/base/ids.js";
 import { SecretError } from "../../io/secrets/secret.js";
 import { DatabaseError } from "../../kinds/databases/error.js";
 import { addressOf } from "../../kinds/databases/hosts.js";
+import type { Issuer } from "../../kinds/databases/setup/certificate.js";
 import { type Needs, SetupError } from "../../kinds/databases/setup/product.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { notReady } from "../join/codes.js";
@@ -27,6 +28,8 @@ export interface WantedDatabase {
   readonly serving: string;
   /** The virtual address, with or without a prefix. */
   readonly address: string | null;
+  /** The addresses in this site's DNS records. Absent: the inviting release does not say. */
+  readonly records?: readonly string[];
   readonly loss: string;
 }
 
@@ -35,6 +38,8 @@ interface Talk {
   readonly prompter: Prompter;
   readonly cli: Cli;
   readonly secretFile: string | undefined;
+  /** Null: the operator has said that the link between the sites is private. */
+  readonly issuer: Issuer | null;
 }
 
 /** Resolves with the `database` block once the server lacks nothing. Can be repeated. Throws `CliError`. */
@@ -50,7 +55,7 @@ export async function takeDatabase(wanted: WantedDatabase, talk: Talk): Promise<
 }
 
 async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
-  const { group, hosts, address, loss } = wanted;
+  const { group, hosts, address, records = [], loss } = wanted;
   const [site, serving] = [siteId(wanted.site), siteId(wanted.serving)];
   const { etc } = talk.machine.paths;
   const password = new Password(join(etc, `${group}.secret`), serving, talk);
@@ -70,13 +75,15 @@ async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
       place,
       hosts,
       serving,
+      records,
       password,
+      issuer: talk.issuer,
       isSynchronous: loss === "none",
     });
     if (needs.lines.length === 0) {
       await offerLogins(needs, wanted, talk);
       for (const note of needs.notes ?? []) talk.cli.note(printable(note));
-      const keys = Object.entries({ data, unit, bin, ...needs.keys, hosts });
+      const keys = Object.entries({ data, unit, bin, hosts, ...needs.keys });
       return { [kind]: Object.fromEntries(keys.filter(([, value]) => value !== null)) };
     }
     if (needs.lines.every((line) => done.includes(line)))

@@ -1,6 +1,7 @@
 /** A new group's entry in the agent's file, from the offer and from what this host has. */
 import { BlockList, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
+import type { Issuer } from "../../kinds/databases/setup/certificate.js";
 import type { Cli } from "../../text/terminal.js";
 import { takeDatabase } from "../database/take.js";
 import type { Machine } from "../setup/machine.js";
@@ -19,6 +20,8 @@ export interface Taking {
   readonly prompter: Prompter;
   readonly options: JoinOptions;
   readonly cli: Cli;
+  /** For a database that has no certificate. */
+  readonly issuer: Issuer;
 }
 
 /** Throws `CliError`. */
@@ -47,7 +50,13 @@ export async function entryFor(guarded: Guarded, taking: Taking): Promise<object
     managed?.database &&
     (await takeDatabase(
       { ...managed.database, group, site, address },
-      { machine, prompter, cli, secretFile: options.secretFile?.[0] },
+      {
+        machine,
+        prompter,
+        cli,
+        secretFile: options.secretFile?.[0],
+        issuer: options.privateLink ? null : taking.issuer,
+      },
     ));
   return {
     ...(addresses && { addresses }),

@@ -35,7 +35,7 @@ export function guardedOf(group: GroupConfig, site: SiteId, wishes: Wishes): Gua
     ...NO_TRAFFIC,
     hosts: checkedEndpoints(group, site).map(({ host }) => host),
   };
-  const database = databaseOf(group, wishes);
+  const database = databaseOf(group, site, wishes);
   if (hasHooks(group) || (group.data !== undefined && database === undefined)) return nothing;
   const traffic = trafficOf(group, site, wishes);
   const units =
@@ -88,7 +88,7 @@ function hasHooks({ fence, data }: GroupConfig): boolean {
 }
 
 /** Undefined unless each site has one agent, and one server that is checked. */
-function databaseOf(group: GroupConfig, { serving }: Wishes): Managed["database"] {
+function databaseOf(group: GroupConfig, own: SiteId, { serving }: Wishes): Managed["database"] {
   const { data, sites } = group;
   const hosts = sites.flatMap(({ site }) => {
     const [server, ...others] = checkedEndpoints(group, site);
@@ -96,9 +96,12 @@ function databaseOf(group: GroupConfig, { serving }: Wishes): Managed["database"
     return isSingle ? [[site, formatHostPort(server)] as const] : [];
   });
   if (data === undefined || hosts.length < sites.length) return undefined;
+  const sets = sites.find(({ site }) => site === own)?.records ?? [];
+  const records = sets.flatMap(({ values }) => values).filter((value) => isIP(value) !== 0);
   return {
     hosts: Object.fromEntries(hosts),
     serving: serving ?? sites[0]?.site ?? "",
+    ...(records.length > 0 && { records }),
     loss: data.lossBytes === null ? "none" : formatBytes(data.lossBytes),
   };
 }

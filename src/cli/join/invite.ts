@@ -14,6 +14,7 @@ import { TlsFileError } from "../../io/tls/credentials.js";
 import { formatDate } from "../../io/tls/verify.js";
 import { invitationId, type JoinDelivery, NO_BODY } from "../../protocol/admin/wire-join.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { issueForDatabase } from "../database/certificate.js";
 import { CliError, calledOffError, cliErrorOf, EXIT } from "../exit-codes.js";
 import { withClient } from "../request/ask.js";
 import { certificateOf, issueFor } from "../setup/tls-folder.js";
@@ -184,7 +185,7 @@ class Inviter {
     const newcomer = this.#newcomer;
     if (step === "offer") return newcomer.offer();
     if (this.#notes !== null && step === "finish") return { waiting: null, notes: this.#notes };
-    if (step === "certify") {
+    if (step === "certify" || step === "database") {
       if (newcomer.needsFormerKey && keyHash(key) !== this.#formerKey)
         throw joinError(
           "cannot_invite",
@@ -192,6 +193,12 @@ class Inviter {
           "run the line on that agent's host, or invite this one with another --name",
         );
       this.#key = keyHash(key);
+      if (step === "database") {
+        await this.#record("used", host);
+        return {
+          certificate: await issueForDatabase(this.#options.dir, await newcomer.offer(), request.database),
+        };
+      }
       if (this.#issued?.host !== host) {
         await this.#record("used", host);
         const { dir } = this.#options;

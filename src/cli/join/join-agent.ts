@@ -18,6 +18,7 @@ import { formatProblem } from "../../schema/problem.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { type AgentCheck, checkAgent } from "../check/agent.js";
 import { checkHost } from "../check/agent-host.js";
+import { issuerFor, renewCertificates } from "../database/certificate.js";
 import { renderAgentCheck } from "../render/agent-check.js";
 import { setUpUnits } from "../setup/agent-units.js";
 import { refuseHostWithCa } from "../setup/ca-place.js";
@@ -40,6 +41,7 @@ export async function joinAgent(
   if (!offer.isRunning) await refuseHostWithCa(machine);
   const checked = await ownHosts(offer.groups.flatMap(({ hosts }) => hosts).filter((one) => isIP(one) !== 0));
   const host = options.host ?? checked[0] ?? joiner.route.localAddress;
+  joiner.facts = { host, disk: null };
   const prompter = new Prompter();
   const { text, config } = await agentFile(joiner, offer, { ...options, host }, prompter, cli).finally(() =>
     prompter.close(),
@@ -55,7 +57,8 @@ export async function joinAgent(
   ];
   if (problems.length > 0) throw notReady(...printable(problems));
 
-  joiner.facts = { host, disk: null };
+  if (offer.isRunning && !offer.keepsCertificate)
+    await renewCertificates(config, offer, (database) => joiner.certifyDatabase(offer, database), cli);
   await joiner.certify(directory, offer);
   if (offer.isObserved) forgetLeft(config, offer.groups[0]?.group ?? "");
   const [first] = offer.groups;
@@ -99,12 +102,13 @@ export async function joinAgent(
 
 /** Completes the host's file, whose own settings stay. `text` is null if nothing is missing. */
 async function agentFile(
-  { machine }: Joiner,
+  joiner: Joiner,
   offer: AgentOffer,
   options: JoinOptions & { readonly host: string },
   prompter: Prompter,
   cli: Cli,
 ): Promise<{ readonly text: string | null; readonly config: AgentConfig }> {
+  const { machine } = joiner;
   const { agent: file, tls, etc } = machine.paths;
   const { cluster, name, site, tlsMode } = offer;
   const before = await textOf(file);
@@ -137,10 +141,11 @@ async function agentFile(
   const isNew = !yaml.hasIn(["groups", offer.groups[0]?.group]);
   for (const one of offer.groups) {
     const path = ["groups", one.group];
+    const issuer = issuerFor(one.group, offer, (database) => joiner.certifyDatabase(offer, database));
     if (!yaml.hasIn(path))
       yaml.setIn(
         path,
-        yaml.createNode(await entryFor(one, { site, fencer, machine, prompter, options, cli })),
+        yaml.createNode(await entryFor(one, { site, fencer, machine, prompter, options, cli, issuer })),
       );
     // The first group is the one that the invitation is about.
     else if (one === offer.groups[0])

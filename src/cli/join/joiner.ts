@@ -25,7 +25,15 @@ import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { Machine, type Unit } from "../setup/machine.js";
 import { joinError, notReady, occupied } from "./codes.js";
-import { type Answers, type Failure, type Offer, openAnswer, type Request, sealRequest } from "./messages.js";
+import {
+  type AgentOffer,
+  type Answers,
+  type Failure,
+  type Offer,
+  openAnswer,
+  type Request,
+  sealRequest,
+} from "./messages.js";
 import { clusterHash, keyHash, type Token } from "./token.js";
 
 const CONNECT_MS = 10_000;
@@ -35,6 +43,7 @@ export interface JoinOptions {
   readonly interface?: string;
   readonly secretFile?: readonly string[];
   readonly despiteChecks: boolean;
+  readonly privateLink?: boolean;
   readonly out?: string;
   readonly json: boolean;
 }
@@ -84,11 +93,11 @@ export class Joiner {
     return joiner;
   }
 
-  async ask<S extends Request["step"]>(step: S): Promise<Answers[S]> {
+  async ask<S extends Request["step"]>(step: S, more: Partial<Request> = {}): Promise<Answers[S]> {
     const { token, address } = this.route;
     let request: Uint8Array = NO_BODY;
     const delivery = await deliver(this.route, () => {
-      request = sealRequest(token.secret, this.#key, { step, ...this.facts });
+      request = sealRequest(token.secret, this.#key, { step, ...this.facts, ...more });
       return request;
     });
     if (delivery.body.length === 0) {
@@ -126,6 +135,19 @@ export class Joiner {
     const holder = own && readIdentity(certificatesIn(own, paths.cert)[0].subjectAltName ?? "")?.name;
     if (holder && holder !== `${kind}/${name}`) throw occupied(paths.cert, holder);
     return trusted !== null;
+  }
+
+  /** Binds the invitation to this machine, and resolves with the certificate for that database's key. */
+  async certifyDatabase(offer: AgentOffer, database: NonNullable<Request["database"]>): Promise<string> {
+    if (!offer.keepsCertificate) await this.machine.install(this.#keyFile, this.#key, "root");
+    const { certificate } = await this.ask("database", { database }).catch((error: unknown) => {
+      // That is how an `invite` of 0.5.0 answers a step that it does not know.
+      if (!(error instanceof CliError) || error.code !== "invitation_damaged") throw error;
+      throw notReady(
+        `the database got no certificate (${error.message}). If \`invite\` runs an older release, upgrade that machine`,
+      );
+    });
+    return certificate;
   }
 
   /** Uses up the invitation, and installs key and certificates. Resolves with whether the certificate is new. */

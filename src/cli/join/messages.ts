@@ -1,7 +1,8 @@
 /**
- * What `join` and `invite` tell each other through a witness. `join` takes four steps, and may repeat each of them:
+ * What `join` and `invite` tell each other through a witness. `join` takes these steps, and may repeat each of them:
  *
  *   offer    what would this machine become? Changes nothing, so that the machine can check itself first
+ *   database binds the invitation like `certify`, and returns a certificate for a database server that has none
  *   certify  binds the invitation to the machine's key, and returns the certificate
  *   admit    makes the machine a learner, or lists it as an agent
  *   finish   promotes the learner, or sees the agent running, and ends the invitation
@@ -18,7 +19,7 @@ import { CONFIG_BYTES_MAX } from "../../io/limits/files.js";
 import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
 
 const requestSchema = z.object({
-  step: z.enum(["offer", "certify", "admit", "finish"]),
+  step: z.enum(["offer", "database", "certify", "admit", "finish"]),
   /** Where the others reach the machine. */
   host: z
     .string()
@@ -26,6 +27,8 @@ const requestSchema = z.object({
     .refine((host) => typeof readHostPort(formatHostPort({ host, port: 1 })) !== "string"),
   /** The id of the witness's data directory, if it has one. */
   disk: z.string().nullable(),
+  /** For the step `database`: the public key of that group's server, in PEM. */
+  database: z.object({ group: z.string(), key: z.string() }).optional(),
 });
 
 export type Request = z.output<typeof requestSchema>;
@@ -110,6 +113,8 @@ export interface Managed extends Traffic {
     /** `host:port` by site. */
     readonly hosts: Readonly<Record<string, string>>;
     readonly serving: string;
+    /** The addresses in this site's DNS records. */
+    readonly records?: readonly string[];
     readonly loss: string;
   };
 }
@@ -118,6 +123,7 @@ export type Offer = WitnessOffer | AgentOffer;
 
 export interface Answers {
   readonly offer: Offer;
+  readonly database: { readonly certificate: string };
   readonly certify: { readonly certificate: string };
   readonly admit: object;
   /** `waiting`: what is still missing; null: it has joined. */

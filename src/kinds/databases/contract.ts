@@ -5,6 +5,7 @@ import type { DataFacts } from "../../core/model/database/data.js";
 import type { DataHistory } from "../../core/model/database/history.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { HostFault } from "../../core/model/status/readiness.js";
+import type { Exposure } from "./exposure.js";
 
 /** The settings that every kind has. */
 export interface ServerConfig {
@@ -48,7 +49,7 @@ export type LeaveNotes = Partial<Record<"steps" | "warnings" | "obstacles", read
 
 /**
  * Opening a database changes nothing, and neither do `read` and `check`, except that `read` keeps PostgreSQL's profile
- * up to date. Only `whyNoWrites` and leaving can reject.
+ * up to date. Only `whyNoWrites`, a reload and leaving can reject.
  */
 export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
@@ -67,6 +68,10 @@ export interface Database {
    * `isFirst`: the other sites have yet to be set up, so it does not try to log in there.
    */
   check(isSynchronous: boolean | null, isFirst?: boolean): Promise<readonly HostFault[]>;
+  /** Where it listens more widely than its operator chose. */
+  exposures?(): Promise<readonly Exposure[]>;
+  /** Call it before the server's TLS files change. What it resolves with has the server load them; both may reject. */
+  prepareTlsReload?(signal: AbortSignal): Promise<() => Promise<unknown>>;
   /** Why it cannot keep `loss: none`, as a short clause; null: it can. With a reason, no `sync` job names a site. */
   readonly whyAsynchronous: string | null;
   /** A command that ends all writes at once. It is run as root when the lease ends, even if the agent is dead. */

@@ -51,5 +51,8 @@ export async function expiryProblem(path: string, reload: string): Promise<strin
   // A file of CAs may still hold those that have been replaced.
   const last = all[0]?.ca ? all.sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))[0] : all[0];
   if (last === undefined || warningTime(last, EXPIRY_DAYS.warning, false) >= Date.now()) return null;
-  return `${path} is valid only until ${formatDate(Date.parse(last.validTo))}, and replication needs it: renew it, and ${reload}`;
+  const remedy = /\/pointsman-[^/]+\/(ca|server)\.crt$/.test(path)
+    ? "replace the cluster's CA, and join this host again with `pointsman invite agent`"
+    : `renew it, and ${reload}`;
+  return `${path} is valid only until ${formatDate(Date.parse(last.validTo))}, and replication needs it: ${remedy}`;
 }

@@ -150,12 +150,12 @@ test("a standby's server that would not listen at the moving address is found", 
   });
 
   await t.test("a database needs no check, and its fault names its setting", () => {
-    const settings = { postgresql: "listen_addresses", mariadb: "bind-address", valkey: "bind \\*" };
+    const settings = { postgresql: "listen_addresses", mariadb: "bind-address", valkey: "bind" };
     for (const [kind, setting] of Object.entries(settings)) {
       const database = { kind, hosts: { a: "10.77.0.1:1", b: `${OWN}:5432` } } as unknown as DatabaseConfig;
       assert.match(
         said([{ host: OWN, port: 5432 }], { checks: [], database, watches }),
-        new RegExp(`^not_listening: .*\`port 5432\`.*: set \`${setting}`),
+        new RegExp(`^not_listening: .*\`port 5432\`.*: add that address to \`${setting}\``),
       );
     }
   });

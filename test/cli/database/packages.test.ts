@@ -69,7 +69,16 @@ test("RHEL 9: Redis 6.2 is refused for its version, before anything logs in", as
   const password = { file: `${usr}/secret`, make: () => assert.fail(), fetch: () => assert.fail() };
   for (const site of ["a", "b"].map(siteId)) {
     const place = { group: "shop", site, stateDir: usr, addresses: [], hasLease: "false" };
-    const task = { instance, place, hosts: {}, serving: siteId("a"), isSynchronous: false, password };
+    const task = {
+      instance,
+      place,
+      hosts: {},
+      serving: siteId("a"),
+      isSynchronous: false,
+      password,
+      records: [],
+      issuer: null,
+    };
     await assert.rejects(REDIS_FAMILY.needs(task), /version 6\.2\.7: the agent needs Redis 7 or later/);
   }
 });

@@ -1,66 +1,8 @@
 /** What the guided setup finds and prints on two hosts with systemd, without a cluster. */
 import assert from "node:assert/strict";
-import { join, relative } from "node:path";
-import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
-import { LAB_DATABASES, type LabDatabase } from "../../e2e/harness/lab/databases.js";
-import { Terminal } from "../../e2e/harness/lab/terminal.js";
-import { Host } from "../../e2e/harness/tickets/host.js";
-import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
-import { scratchDirectory } from "../../support/directories.js";
-import { NetLab } from "../../support/netns.js";
-import { skipWithout } from "../../support/programs.js";
+import { LAB_DATABASES } from "../../e2e/harness/lab/databases.js";
 import { until } from "../../support/until.js";
-import { THIS } from "../../upgrade/packages.js";
-
-const installed = (file: URL): string => join(INSTALLED, relative(THIS, fileURLToPath(file)));
-const PROGRAM = installed(new URL("./take.fixture.js", import.meta.url));
-const CHECK = installed(new URL("./check.fixture.js", import.meta.url));
-const SECRET = "/etc/pointsman/shop.secret";
-
-class Site extends Systemd {
-  name = "";
-
-  /** A question beyond the answers gets Ctrl-D. */
-  take(port: number, ...answers: string[]): Promise<string> {
-    const line = `node ${PROGRAM} ${this.name} ${port}`;
-    const answer = (prompt: string): string | undefined =>
-      prompt === "> " ? (answers.shift() ?? "\x04") : undefined;
-    return new Terminal(this.entering, line, answer).succeeds();
-  }
-}
-
-type Body = (a: Site, b: Site, database: LabDatabase) => Promise<void>;
-
-async function withSites(t: TestContext, database: LabDatabase, body: Body): Promise<void> {
-  const [directory, net] = [scratchDirectory(t, "take"), NetLab.create({ sites: 2, carriers: 1 })];
-  const sites: Site[] = [];
-  const boot = async (name: string, number: number): Promise<Site> => {
-    const host = await Host.boot(net, number, join(directory, name));
-    host.install(THIS);
-    const site = Object.assign(new Site(host), { name });
-    sites.push(site);
-    await site.boot();
-    await database.install(site, name === "a");
-    return site;
-  };
-  try {
-    await body(await boot("a", 1), await boot("b", 2), database);
-  } finally {
-    for (const site of sites) site.powerOff();
-    net.destroy();
-  }
-}
-
-function scene(product: string, name: string, body: Body): void {
-  const database = LAB_DATABASES[product] ?? assert.fail(product);
-  const skip = skipWithoutSystemd() || skipWithout(database.program);
-  test(`${product}: ${name}`, { skip, timeout: 600_000 }, (t) => withSites(t, database, body));
-}
-
-function blockIn(output: string): Record<string, unknown> {
-  return Object.values<Record<string, unknown>>(JSON.parse(/^\{.*/m.exec(output)?.[0] ?? "{}"))[0] ?? {};
-}
+import { blockIn, CHECK, PROGRAM, SECRET, scene } from "./sites.js";
 
 for (const product of Object.keys(LAB_DATABASES))
   scene(product, "both hosts are found, and nothing is missing after one answer", async (a, b, database) => {

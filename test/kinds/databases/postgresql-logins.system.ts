@@ -245,6 +245,8 @@ test("join names the version of a PostgreSQL that is too old, before it tries to
         place: { group: "shop", site, stateDir: bin, addresses: [], hasLease: "false" },
         hosts: { a: "127.0.0.1:1", b: "127.0.0.1:2" },
         serving: siteId("a"),
+        records: [],
+        issuer: null,
         isSynchronous: false,
         password: { file: "", make: fails, fetch: fails },
       });

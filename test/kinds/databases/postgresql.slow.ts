@@ -434,7 +434,7 @@ alone(
     };
     await a.reopen({}, ["127.0.0.2"]);
     assert.equal((await a.attempt({ kind: "verify" })).kind, "failed");
-    assert.match(await faults(a), /listen_addresses = '\*'/);
+    assert.match(await faults(a), /listen_addresses = '127.0.0.1,127.0.0.2'/);
     await a.reopen({}, ["127.0.0.1/32"]);
     assert.match(await a.must({ kind: "verify" }), /through 127.0.0.1/);
     await b.reopen({ passFile: `${b.data}-none` });

@@ -1,5 +1,6 @@
 /** Reads firewalld's zones from `firewall-cmd`: those in effect, and the saved ones that a reload or a boot brings. */
-import { ask, decidingRule, type Firewall, type Inbound, portWord, type Rule } from "./rules.js";
+import { isIPv6 } from "node:net";
+import { ask, decidingRule, type Firewall, type Inbound, portWord, type Rule, sourcesOf } from "./rules.js";
 
 /** The words of each setting, such as `ports`. Each rich rule is one word of `rule`. */
 type Settings = ReadonlyMap<string, readonly string[]>;
@@ -75,7 +76,12 @@ export async function readFirewalld(
       const bound = zonesOf(inbound);
       const isOpen = async (all: Zones): Promise<boolean> =>
         decidingRule(await rulesOf(all, bound), inbound, peers) !== undefined;
-      const add = `firewall-cmd --zone=${bound[0]} --add-port=${portWord(inbound, "-")}`;
+      const options = sourcesOf(inbound, peers).map((source) =>
+        source === undefined
+          ? `--add-port=${portWord(inbound, "-")}`
+          : `--add-rich-rule='rule family=${isIPv6(source) ? "ipv6" : "ipv4"} source address=${source} port port=${inbound.port} protocol=tcp accept'`,
+      );
+      const add = `firewall-cmd --zone=${bound[0]} ${options.join(" ")}`;
       // Not by a reload, which drops new connections for a moment, and forgets unsaved rules.
       if (!(await isOpen(zones))) return { command: `${add} && ${add} --permanent` };
       return (await isOpen(savedZones)) ? null : { command: `${add} --permanent`, isLater: true };

@@ -3,6 +3,7 @@ import { networkInterfaces } from "node:os";
 import { plain } from "../../../agent/host/addresses/neighbours.js";
 import { readRedirections } from "../../../agent/host/nftables/redirections.js";
 import { databasePorts } from "../../../agent/listening/candidates.js";
+import { isWeb } from "../../../agent/listening/service-ports.js";
 import type { AgentConfig } from "../../../config/agent-file.js";
 import type { GroupPorts } from "../../../config/endpoints.js";
 import type { GroupResources } from "../../../config/host-config.js";
@@ -29,14 +30,31 @@ export async function agentPorts(config: AgentConfig, checked: readonly GroupPor
   const { listen, witnesses, groups, site } = config;
   // A container's published port is forwarded, so the rules for the host's own ports do not apply to it.
   const isRedirected = await readRedirections().catch(() => () => true);
+  const services = await Promise.all(
+    groups.map((group) => withSources(group, servicePorts(group, site, checked))),
+  );
   return [
     ...(await listeningAt(listen === undefined ? [] : [listen], "the other agents")),
     ...(await listeningAt(
       witnesses.flatMap(({ addresses }) => addresses),
       PEERS,
     )),
-    ...groups.flatMap((group) => servicePorts(group, site, checked)).filter((one) => !isRedirected(one)),
+    ...services.flat().filter((one) => !isRedirected(one)),
   ];
+}
+
+/** Only the web ports of a group with a database are opened to everybody: the operator names its other clients. */
+async function withSources({ database }: GroupResources, all: Inbound[]): Promise<Inbound[]> {
+  if (database === undefined) return all;
+  const hosts = Object.values<string | readonly string[]>(database.hosts).flat();
+  const sources = (
+    await Promise.all(hosts.map((one) => addressesOf(parseAddress(one, "hosts").host)))
+  ).flat();
+  return all.map((one) =>
+    one.protocol === "tcp" && one.port === (one.lastPort ?? one.port) && !isWeb(one)
+      ? { ...one, sources }
+      : one,
+  );
 }
 
 function servicePorts(resources: GroupResources, site: string, checked: readonly GroupPorts[]): Inbound[] {

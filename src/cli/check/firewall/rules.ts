@@ -18,6 +18,8 @@ export interface Inbound {
   readonly device?: string | undefined;
   /** Who connects, such as "the other agents". */
   readonly users: string;
+  /** The only addresses for which a command may open it, besides the witnesses'. Absent: everybody. */
+  readonly sources?: readonly string[];
 }
 
 /** A part that is absent matches everything. */
@@ -29,6 +31,11 @@ export interface Rule {
   /** An address or a network; anything else, such as the name of a set, may contain any address. */
   readonly source?: string | undefined;
   readonly device?: string | undefined;
+}
+
+/** The addresses for which to open the port. A single undefined stands for everybody. */
+export function sourcesOf({ sources }: Inbound, peers: readonly string[]): (string | undefined)[] {
+  return sources === undefined ? [undefined] : [...new Set([...sources, ...peers])];
 }
 
 export interface Block {

@@ -1,5 +1,5 @@
 /** Reads ufw's rules from `ufw status verbose`, which spells out the ports of application profiles. */
-import { ask, decidingRule, type Firewall, portWord, type Rule } from "./rules.js";
+import { ask, decidingRule, type Firewall, portWord, type Rule, sourcesOf } from "./rules.js";
 
 /** Null: it is not active. */
 export async function readUfw(): Promise<Firewall | null> {
@@ -18,7 +18,12 @@ export function ufwOf(status: string): Firewall | null {
       const word = portWord(inbound, ":");
       // A new rule goes last, unless it differs from an old one only in its action, which it then replaces.
       const isReplaced = rule?.device === undefined && `${rule?.ports}/${rule?.protocol}` === word;
-      return { command: `ufw ${rule === undefined || isReplaced ? "" : "prepend "}allow ${word}` };
+      const commands = sourcesOf(inbound, peers).map((source) =>
+        source === undefined
+          ? `ufw ${rule === undefined || isReplaced ? "" : "prepend "}allow ${word}`
+          : `ufw ${rule === undefined ? "" : "prepend "}allow from ${source} to any port ${inbound.port} proto tcp`,
+      );
+      return { command: commands.join(" && ") };
     },
   };
 }

@@ -38,7 +38,11 @@ async function blockedPorts(
       const block = await firewall.blockOf(inbound, peers);
       if (block === null || byCommand.has(block.command)) continue;
       const blocks = block.isLater ? "after its next reload it will block" : "it blocks";
-      const problem = `${blocks} port ${portWord(inbound, "-")}, which ${inbound.users} need. Open it to them, or to everybody with \`${block.command}\``;
+      const remedy =
+        inbound.sources === undefined
+          ? `Open it to them, or to everybody with \`${block.command}\``
+          : `Open it to the cluster's hosts with \`${block.command}\`, and to no clients but those that it had before`;
+      const problem = `${blocks} port ${portWord(inbound, "-")}, which ${inbound.users} need. ${remedy}`;
       byCommand.set(block.command, warning(firewall.name, problem));
     }
   return [...byCommand.values()];

@@ -117,6 +117,34 @@ export async function restoreCautions({ logFile }: State, variables: Row): Promi
   return found;
 }
 
+/** What the guided setup writes when it turns MariaDB's binary log on: ten days, as in Debian's own file. */
+export const EXPIRY: Row = { binlog_expire_logs_seconds: "864000" };
+
+/** `values`: a server's variables or options. MariaDB's own default is to keep every log. */
+export function keepsEveryLog(values: Row): boolean {
+  const limits = [
+    "binlog_expire_logs_seconds",
+    "expire_logs_days",
+    "max_binlog_total_size",
+    "binlog_space_limit",
+  ];
+  return (
+    values["binlog_expire_logs_auto_purge"] === "OFF" ||
+    !limits.some((name) => Number.parseFloat(values[name] ?? "") > 0)
+  );
+}
+
+export function expiryCautions(variables: Row): string[] {
+  if (!isOn(variables["log_bin"]) || !keepsEveryLog(variables)) return [];
+  const lines = Object.entries({
+    ...EXPIRY,
+    ...(variables["binlog_expire_logs_auto_purge"] === "OFF" && { binlog_expire_logs_auto_purge: "ON" }),
+  }).map(([name, value]) => `\`${name} = ${value}\``);
+  return [
+    `binary logs never expire, so they will fill the disk: unless you purge them yourself, set ${lines.join(" and ")}, with SET GLOBAL and in the option file`,
+  ];
+}
+
 /** Says that the readings cannot recognise a restore of `data` alone. They count the server as fit. */
 export function oldTablesCautions({ oldTables: { failure } }: Server): string[] {
   if (failure === null) return [];

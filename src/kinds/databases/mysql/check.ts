@@ -8,6 +8,7 @@ import { addressOf } from "../hosts.js";
 import { isLogElsewhere } from "./binary-log.js";
 import {
   differences,
+  expiryCautions,
   filterCautions,
   oldTablesCautions,
   readVariables,
@@ -211,6 +212,8 @@ async function checkOwn(
     ...oldTablesCautions(server),
     // Nothing is wrong until a restore, so `status` does not repeat these.
     ...(isByHand ? await restoreCautions(state, variables) : []),
+    // The disk has a warning of its own in `status`.
+    ...(isByHand ? expiryCautions(variables) : []),
     ...(state.isWritable ? await schedulerCautions(server, variables) : []),
   ])
     add(caution, "caution");

@@ -1,17 +1,31 @@
 /** The keys of a `mysql` or `mariadb` database. */
 import { resolve } from "node:path";
 import { z } from "zod";
+import { report } from "../../../schema/combine.js";
 import { describe, optional } from "../../../schema/describe.js";
-import { filePath } from "../../../schema/values.js";
-import { type DatabaseKindConfig, hostsKey, name, tlsSchema, unitKey } from "../config.js";
+import { filePath, Refused, word } from "../../../schema/values.js";
+import { type DatabaseKindConfig, hostsKey, name, TLS_MODE, tlsSchema, unitKey } from "../config.js";
 import type { MysqlConfig } from "./server.js";
 
 const USER = "pointsman";
 
-/** There is no `mode`, because MariaDB checks either both the CA and the name, or neither. */
-const tlsKey = tlsSchema.omit({ mode: true }).extend({
-  caFile: describe(filePath, "The CA certificates to trust (PEM)."),
-});
+/** There is no `verify-ca`, because MariaDB checks either both the CA and the name, or neither. */
+const tlsKey = tlsSchema
+  .extend({
+    mode: optional(
+      word([TLS_MODE, "require"]),
+      "`verify-full` checks the server's CA and its name in `hosts`, and `require` insists only on encryption.",
+      { default: TLS_MODE },
+    ),
+    caFile: optional(filePath, "The CA certificates to trust (PEM), which `verify-full` needs."),
+  })
+  .superRefine(({ mode, caFile }, context) => {
+    if (mode === "require" || caFile !== undefined) return;
+    report(
+      context,
+      new Refused("lacks caFile", "Add it, or write `mode: require`.", { code: "missing", hide: true }),
+    );
+  });
 
 function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindConfig<MysqlConfig<Kind>> {
   const keys = z.strictObject({
@@ -33,7 +47,7 @@ function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindCo
       "The account for the agent and for replication.",
       { default: USER },
     ),
-    tls: optional(tlsKey, "Verified TLS for replication, copies and the agent's logins at other sites.", {
+    tls: optional(tlsKey, "TLS for replication, copies and the agent's logins at other sites.", {
       defaultText: "TLS where it is offered, without checking certificates",
     }),
   });

@@ -8,9 +8,11 @@ import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js
 import { examineDisks } from "../disks.js";
 import { Driver, type Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
+import { type Exposure, findExposures } from "../exposure.js";
 import { killScript, ownersCommand } from "../programs.js";
 import { check } from "./check.js";
 import { FORGOTTEN, forgetErrant } from "./errant.js";
+import { configuredList } from "./exposure.js";
 import { describeLeave, leave } from "./leave.js";
 import { MARIADB } from "./mariadb.js";
 import { MYSQL } from "./mysql.js";
@@ -154,6 +156,16 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     if (faults.every(isCaution) && tookMs > SLOW_CHECK_MS)
       this.#passed = { untilMs: startMs + 10 * tookMs, cautions: faults };
     return faults;
+  }
+
+  exposures(): Promise<Exposure[]> {
+    return findExposures(configuredList(this.#server), this.#server);
+  }
+
+  async prepareTlsReload(): Promise<() => Promise<unknown>> {
+    const { sql, dialect } = this.#server;
+    return () =>
+      sql.run(dialect === MYSQL ? "SET sql_log_bin = 0; ALTER INSTANCE RELOAD TLS" : "FLUSH LOCAL SSL");
   }
 
   describeLeave(isPrimary: boolean): Promise<LeaveNotes> {

@@ -28,7 +28,7 @@ export interface MysqlConfig<Kind = string> extends ServerConfig {
   readonly readOnlyFile?: string;
   readonly bin: string | null;
   readonly user: string;
-  readonly tls?: Omit<DatabaseTls, "mode">;
+  readonly tls?: Omit<DatabaseTls, "mode"> & { readonly mode?: "verify-full" | "require" | undefined };
 }
 
 /** The agent's marker file in the data directory. */
@@ -124,7 +124,8 @@ export class Server extends Service {
       address: at ?? { path: await this.socket() },
       user: this.config.user,
       password: await this.password(),
-      ...(tls && name && { tls: { ...(await clientTls({ ...tls, mode: "verify-full" }, name)), name } }),
+      ...(tls &&
+        name && { tls: { ...(await clientTls({ ...tls, mode: tls.mode ?? "verify-full" }, name)), name } }),
     }));
   }
 

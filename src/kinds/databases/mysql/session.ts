@@ -97,7 +97,7 @@ export class Session {
       ...account,
       ...("path" in address && { socketPath: address.path }),
       ...(this.isEncrypted && {
-        ssl: tls ? { ...tls, verifyIdentity: true } : { rejectUnauthorized: false },
+        ssl: tls ? { ...tls, verifyIdentity: tls.rejectUnauthorized } : { rejectUnauthorized: false },
       }),
       // The library hands Node no IP address to verify, and Node then takes the name from the socket.
       ...(tls && { host: tls.name }),

@@ -1,4 +1,4 @@
-/** Verified TLS between the sites: the options for replication and copies, and what would break them. */
+/** TLS between the sites: the options for replication and copies, and what would break them. */
 import { resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import { run } from "../programs.js";
@@ -6,29 +6,41 @@ import { expiryProblem } from "../tls.js";
 import type { MysqlConfig, Server } from "./server.js";
 import { codeOf, quote, type Row } from "./session.js";
 
+const COLUMNS: Row = { ca: "CA_File", cert: "Cert", key: "Key" };
+
 /** The TLS files, each with the last word of the options that name it. An empty path stands for no file. */
-function filesOf({ tls }: MysqlConfig): [string, string][] {
+function filesOf(config: MysqlConfig): [string, string][] {
+  const { tls } = config;
   if (tls === undefined) return [];
-  return Object.entries({ ca: tls.caFile ?? "", cert: tls.certFile ?? "", key: tls.keyFile ?? "" });
+  const files = Object.entries({ ca: tls.caFile ?? "", cert: tls.certFile ?? "", key: tls.keyFile ?? "" });
+  // `require` takes nothing away. Since 11.4, MariaDB verifies a server by the password even without a CA.
+  return verifies(config) ? files : files.filter(([, path]) => path !== "");
+}
+
+function verifies({ tls }: MysqlConfig): boolean {
+  return tls !== undefined && tls.mode !== "require";
 }
 
 /** The TLS options for `Dialect.changeSource`. */
 export function streamOptions(config: MysqlConfig): string[] {
   const files = filesOf(config).map(([word, path]) => `SSL_${word} = ${quote(path)}`);
-  return config.tls ? [...files, "SSL_VERIFY_SERVER_CERT = 1"] : [];
+  return verifies(config) ? [...files, "SSL_VERIFY_SERVER_CERT = 1"] : files;
 }
 
 /** Whether SHOW REPLICA STATUS differs from those options. */
 export function lacksStreamOptions(config: MysqlConfig, status: Row): boolean {
-  const wanted = [...filesOf(config).map(([, path]) => path), "Yes", "Yes"];
-  const columns = ["CA_File", "Cert", "Key", "Allowed", "Verify_Server_Cert"];
-  return config.tls !== undefined && columns.some((name, at) => status[`Source_SSL_${name}`] !== wanted[at]);
+  const wanted = [
+    ...filesOf(config).map(([word, path]) => [COLUMNS[word], path]),
+    ...(config.tls ? [["Allowed", "Yes"]] : []),
+    ...(verifies(config) ? [["Verify_Server_Cert", "Yes"]] : []),
+  ];
+  return wanted.some(([name, value]) => status[`Source_SSL_${name}`] !== value);
 }
 
 /** The TLS options for MariaDB's client programs. */
 export function programOptions(config: MysqlConfig): string[] {
   const files = filesOf(config).flatMap(([word, path]) => (path === "" ? [] : `--ssl-${word}=${path}`));
-  return config.tls ? [...files, "--ssl-verify-server-cert"] : [];
+  return config.tls ? [...files, verifies(config) ? "--ssl-verify-server-cert" : "--ssl"] : [];
 }
 
 /** The statements that go before MySQL's CLONE. */
@@ -57,7 +69,7 @@ export async function tlsProblems(server: Server, variables: Row, status: Row = 
         ]
       : [];
   const reload = `run \`${server.config.kind === "mysql" ? "ALTER INSTANCE RELOAD TLS" : "FLUSH LOCAL SSL"}\``;
-  const expiries = [tls.caFile, tls.certFile, variables["ssl_cert"]].map((path) =>
+  const expiries = [tls.caFile, tls.certFile, verifies(server.config) && variables["ssl_cert"]].map((path) =>
     path ? expiryProblem(resolve(server.path(), path), reload) : null,
   );
   return (await Promise.all([unreadableFile(server), ...expiries])).filter((problem) => problem !== null);

@@ -34,7 +34,7 @@ export async function checkTls(server: Server, settings: Settings | null, add: A
   if (!server.isUnderPatroni) await checkFormer(server, add);
 }
 
-async function fileProblem(server: Server, option: string, path: string): Promise<string | null> {
+export async function fileProblem(server: Server, option: string, path: string): Promise<string | null> {
   const { name, prefix } = await server.owner();
   if ((await run("test", [...prefix, "test", "-r", path]).catch(() => null)) === null)
     return `${name} cannot read ${path}, the ${option} for other sites: correct the path, or the owner and mode of the file and its directory`;

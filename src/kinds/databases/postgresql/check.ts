@@ -15,7 +15,7 @@ import { OwnFiles } from "./own-files.js";
 import { readPidFile } from "./processes.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
-import { LIMITS, SETTINGS, unmetGrants, unmetSettings } from "./requirements.js";
+import { LIMITS, SETTINGS, unmetAddresses, unmetGrants, unmetSettings } from "./requirements.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 import { type Settings, slotOf } from "./settings.js";
@@ -166,7 +166,8 @@ async function checkEntries(server: Server, add: Add, signal: AbortSignal): Prom
 }
 
 function checkSettings(server: Server, settings: Settings, isSynchronous: boolean, add: Add): void {
-  for (const { name, wanted, harm, takes } of unmetSettings(server, settings, isSynchronous))
+  const unmet = [...unmetAddresses(server, settings), ...unmetSettings(server, settings, isSynchronous)];
+  for (const { name, wanted, harm, takes } of unmet)
     add(
       `${name} is ${settings[name] || "empty"}, so ${harm}: ${server.howToSet(name, wanted)}, and ${takes}`,
     );

@@ -7,9 +7,11 @@ import type { Branch, DataHistory } from "../../../core/model/database/history.j
 import type { HostFault } from "../../../core/model/status/readiness.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
+import { type Exposure, findExposures } from "../exposure.js";
 import { check } from "./check.js";
 import { configFaults } from "./config-errors.js";
 import { drain } from "./drain.js";
+import { configuredList } from "./exposure.js";
 import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
 import type { PostgresqlConfig } from "./installation.js";
@@ -137,6 +139,14 @@ export class Postgresql extends Driver implements Database {
   async check(isSynchronous: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
     const faults = await check(this.#server, this.#reader.session, isSynchronous, isFirst);
     return [...(await configFaults(this.#server, this.#reader.session)), ...faults, ...this.#profile.faults];
+  }
+
+  exposures(): Promise<Exposure[]> {
+    return findExposures(configuredList(this.#server), this.#server);
+  }
+
+  async prepareTlsReload(): Promise<() => Promise<unknown>> {
+    return () => this.#server.sql.run("SELECT pg_reload_conf()");
   }
 
   describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {

@@ -9,6 +9,7 @@ import { oneLine } from "../../../io/log/printable.js";
 import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
 import { hasRoom, requireRoom } from "../kept.js";
+import { ownAddressesOf, resolved } from "../listening.js";
 import { poll } from "../poll.js";
 import { finder, run } from "../programs.js";
 import type { Source } from "./compare.js";
@@ -20,7 +21,7 @@ import { findProcesses, removeStaleLocks } from "./processes.js";
 import { type CopyPlan, proveCopy } from "./proof.js";
 import { RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
-import { HOLD, type Settings, storeSettings } from "./settings.js";
+import { HOLD, SETTINGS_FILE, type Settings, storeSettings } from "./settings.js";
 import { createSlots } from "./slots.js";
 import { Stage } from "./stage.js";
 import { unlessStalled } from "./stall.js";
@@ -178,7 +179,7 @@ export class Rebuild {
       const isConfigured =
         (await list(data)).includes("postgresql.conf") ||
         !(await exists(server.path(STAGE, "postgresql.conf")));
-      const settings = isConfigured ? {} : await this.#ownAddress();
+      const settings = isConfigured ? await this.#ownList() : await this.#ownAddress();
       const versionFile = (await server.text("PG_VERSION")) ?? "";
       await this.#mark();
       // Old data that `keep` has not archived is set aside until the copy follows.
@@ -246,14 +247,28 @@ export class Rebuild {
     );
   }
 
+  /** A first copy brings the source's postgresql.auto.conf, whose `listen_addresses` would override this host's. */
+  async #ownList(): Promise<Settings> {
+    const server = this.#server;
+    const copied = (await exists(server.path(SETTINGS_FILE)))
+      ? null
+      : await server.text(`${STAGE}/${SETTINGS_FILE}`);
+    if (!/^listen_addresses\b/m.test(copied ?? "")) return {};
+    const own = await server.configured("listen_addresses").catch(() => "localhost");
+    return own === "localhost" ? this.#ownAddress() : { listen_addresses: own };
+  }
+
   /** What must differ in a configuration that came from the source. */
   async #ownAddress(): Promise<Settings> {
     const [ours, theirs] = [this.#server.address(this.#server.place.site), this.#server.address(this.#from)];
     const listen = (await this.#source.session.run("SHOW listen_addresses", this.#signal)).split(/\s*,\s*/);
+    // The list may have the address for which the name in `hosts` stands.
+    const sources = [theirs.host, ...(await resolved(theirs.host))];
+    const [own = ours.host] = await ownAddressesOf(ours.host);
     return {
       ...(ours.port === theirs.port ? {} : { port: `${ours.port}` }),
-      ...(ours.host !== theirs.host && listen.includes(theirs.host)
-        ? { listen_addresses: listen.map((host) => (host === theirs.host ? ours.host : host)).join() }
+      ...(ours.host !== theirs.host && listen.some((host) => sources.includes(host))
+        ? { listen_addresses: listen.map((host) => (sources.includes(host) ? own : host)).join() }
         : {}),
     };
   }

@@ -143,7 +143,7 @@ export async function readConfiguration(
   };
 }
 
-async function readLines(file: string, depth: number): Promise<Line[]> {
+export async function readLines(file: string, depth: number): Promise<Line[]> {
   if (depth > DEPTH_MAX || !(await stat(file).catch(nullIfMissing))?.isFile()) return [];
   const text = await readFile(file, "utf8");
   const lines: Line[] = `\n${text}`.includes(`\n${DISABLED}`) ? [{ file, name: DISABLED, value: "" }] : [];

@@ -1,7 +1,8 @@
 /** The settings and the role that a server needs, for the check and for the guided setup. */
+import { virtualAddresses } from "../listening.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
-import type { Settings } from "./settings.js";
+import { quoted, type Settings } from "./settings.js";
 
 const FUNCTIONS = [
   "pg_ls_dir(text,boolean,boolean)",
@@ -31,13 +32,22 @@ interface UnmetGrant {
   readonly sql: string;
 }
 
-/** `needsWildcard`: naming a virtual address would not do, because the server may start without it. */
-export function unmetSettings(
-  server: Server,
-  settings: Settings,
-  isSynchronous: boolean,
-  needsWildcard = false,
-): UnmetSetting[] {
+/** What `listen_addresses` lacks. The guided setup is stricter, because it knows which addresses are this host's. */
+export function unmetAddresses(server: Server, settings: Settings): UnmetSetting[] {
+  const hosts: string[] = settings["listen_addresses"]?.match(/[^\s,]+/g) ?? [];
+  if (hosts.some((host) => ["*", "0.0.0.0", "::"].includes(host))) return [];
+  const isLocal = (host: string): boolean => /^(localhost|127\.|\[?::1\b)/.test(host);
+  const own = server.membersAt(server.place.site)[0]?.host ?? "localhost";
+  const missing = [
+    ...(hosts.every(isLocal) && !isLocal(own) ? [own] : []),
+    ...virtualAddresses(server.place).filter((address) => !hosts.includes(address)),
+  ];
+  if (missing.length === 0) return [];
+  const [wanted, harm] = [quoted([...hosts, ...missing].join()), "other sites or clients cannot connect"];
+  return [{ name: "listen_addresses", wanted, harm, takes: "restart" }];
+}
+
+export function unmetSettings(server: Server, settings: Settings, isSynchronous: boolean): UnmetSetting[] {
   const unmet: UnmetSetting[] = [];
   const need = (
     name: string,
@@ -50,19 +60,6 @@ export function unmetSettings(
   };
   const isOn = (value: string): boolean => value === "on";
   const sites = server.others.length;
-  const own = server.config.hosts[server.place.site] ?? "";
-  const listens = (value: string): boolean => {
-    const hosts = value.split(/\s*,\s*/);
-    const isLocal = (host: string): boolean => /^(localhost|127\.|\[?::1\b|$)/.test(host);
-    // The server cannot bind a virtual address that arrives after its start.
-    return (
-      hosts.some((host) => ["*", "0.0.0.0", "::"].includes(host)) ||
-      (!needsWildcard &&
-        server.place.addresses.every((one) => hosts.includes(one.split("/")[0] ?? "")) &&
-        (isLocal(own) || !hosts.every(isLocal)))
-    );
-  };
-  need("listen_addresses", listens, "'*'", "other sites or clients cannot connect");
   need("wal_level", (value) => value !== "minimal", "replica", "no standby can follow");
   need("hot_standby", isOn, "on", "the agent cannot read a standby");
   need(

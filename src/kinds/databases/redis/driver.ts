@@ -8,8 +8,10 @@ import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
+import { type Exposure, findExposures } from "../exposure.js";
 import { AOF_PROBLEMS, AofWatch } from "./aof-watch.js";
 import { check } from "./check.js";
+import { configuredList } from "./exposure.js";
 import { Heartbeat } from "./heartbeat.js";
 import { historyOf, isEmpty, readMarker } from "./marker.js";
 import {
@@ -226,6 +228,18 @@ export class Redis extends Driver implements Database {
 
   check(_isSynchronous?: boolean | null, isFirst = false): Promise<readonly HostFault[]> {
     return scoped(abortAfter(5000), (signal) => check(this.#server, signal, isFirst));
+  }
+
+  exposures(): Promise<Exposure[]> {
+    return findExposures(configuredList(this.#server.config.config), this.#server);
+  }
+
+  /** Logs in at once: the server would refuse the new certificate as a client's until it has loaded the new CA. */
+  async prepareTlsReload(signal: AbortSignal): Promise<() => Promise<unknown>> {
+    const session = await this.#server.connect(signal);
+    const { "tls-cert-file": path = "" } = await session.settings("tls-cert-file");
+    // Setting one file makes it read them all.
+    return () => session.call("CONFIG", "SET", "tls-cert-file", path);
   }
 
   async describeLeave(): Promise<LeaveNotes> {

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import type { MissingLogin } from "../differences.js";
 import { type Line, pathIn, readLines, settingsIn } from "./config-file.js";
 import { replicaUser, type Server } from "./server.js";
-import type { Session } from "./session.js";
+import type { Fields, Session } from "./session.js";
 
 export interface User {
   /** Its rules as they are written or listed, with `#` and a hash for each password. A hash is never shown. */
@@ -83,6 +83,13 @@ export async function storedUsers(config: string): Promise<{ users: Users; file:
       users.set(name, { ...parseUser(words, channels === "allchannels" ? ["&*"] : []), line });
   }
   return { users, file };
+}
+
+/** Whether other hosts can log in as that user without a password. Protected mode keeps them out of an open server. */
+export function needsNoPassword(users: Users, name: string, settings: Fields): boolean {
+  const isOpen = (one: string): boolean =>
+    ["on", "nopass"].every((rule) => users.get(one)?.rules.includes(rule));
+  return isOpen(name) && !(isOpen("default") && settings["protected-mode"] === "yes");
 }
 
 /** An `aclfile` has no quoting. */

@@ -1,5 +1,6 @@
 /** What the guided setup needs of each family of databases. Only the lines that it returns change a server. */
 import type { DatabasePlace } from "../contract.js";
+import type { Issuer } from "./certificate.js";
 
 /** The operator has to fix something on this host first. */
 export class SetupError extends Error {
@@ -51,12 +52,16 @@ export interface Task {
   readonly hosts: Readonly<Record<string, string>>;
   /** The site that has the data. */
   readonly serving: DatabasePlace["site"];
+  /** The addresses that the group's DNS records have while this site is primary. */
+  readonly records: readonly string[];
   readonly isSynchronous: boolean;
   readonly password: AccountPassword;
+  /** Null: the link between the sites is private, so replication need not be encrypted. */
+  readonly issuer: Issuer | null;
 }
 
 export interface Needs {
-  /** Keys for the agent's file, besides `data`, `unit`, `bin` and `hosts`. A null takes one of those away. */
+  /** Keys for the agent's file, which override `data`, `unit`, `bin` and `hosts`. A null takes one of those away. */
   readonly keys: object;
   /** Shell commands for root, which add what is missing. */
   readonly lines: readonly string[];

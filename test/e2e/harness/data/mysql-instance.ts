@@ -33,7 +33,7 @@ export const PRODUCTS = {
       "--auth-root-authentication-method=normal",
     ],
     required:
-      "read_only=ON binlog_format=ROW sync_binlog=1 log_slave_updates=ON gtid_strict_mode=ON slave_net_timeout=5",
+      "read_only=ON binlog_format=ROW sync_binlog=1 log_slave_updates=ON gtid_strict_mode=ON slave_net_timeout=5 binlog_expire_logs_seconds=864000",
     grants:
       "SELECT, SHOW VIEW, TRIGGER, EVENT, EXECUTE, RELOAD, REPLICATION SLAVE, REPLICATION MASTER ADMIN, BINLOG MONITOR, SLAVE MONITOR",
     small: "innodb_log_file_size=8M log_warnings=1",

@@ -22,7 +22,21 @@ export interface LabDatabase {
   /** Commands for a host: its number of rows; and its settings, accounts and position in the log. */
   readonly count: string;
   readonly state: string;
+  /** A command for the primary's host, which puts `$word` into the database. */
+  readonly store: string;
+  readonly listening: Listening;
 }
+
+interface Listening {
+  /** The file to which the guided setup appends. */
+  readonly file: string;
+  /** What an operator appends for those addresses. */
+  lines(addresses: readonly string[]): string;
+  /** What the setup of 0.4.0 and 0.5.0 appended, after a blank line. */
+  readonly formerWildcard: string;
+}
+
+type Commands = Pick<LabDatabase, "client" | "insert" | "count" | "state" | "store" | "listening">;
 
 function addDebiansUnit(host: Systemd, unit: string): Promise<void> {
   return host.addUnits({ [unit]: readFileSync(`/lib/systemd/system/${unit}`, "utf8") });
@@ -54,16 +68,25 @@ const POSTGRESQL: LabDatabase = {
   insert: "INSERT INTO orders VALUES ($row) ON CONFLICT DO NOTHING;",
   count: `${PSQL} -c 'SELECT count(*) FROM orders'`,
   state: `${PSQL} -c 'SHOW ALL' -c 'TABLE pg_authid' -c 'TABLE pg_replication_slots' -c 'SELECT pg_current_snapshot(), pg_conf_load_time()'`,
+  store: `${PSQL} -c "CREATE TABLE $word AS SELECT '$word'::text AS word"`,
+  listening: {
+    file: "/etc/postgresql/15/shop/postgresql.conf",
+    lines: (addresses) => `listen_addresses = '${addresses.join()}'`,
+    formerWildcard: "listen_addresses = '*'\nwal_log_hints = on",
+  },
 };
 
 const SHOP = `CREATE DATABASE shop; CREATE TABLE shop.orders (id int PRIMARY KEY);
   CREATE USER shop; GRANT ALL ON shop.* TO shop`;
 
-function mysqlCommands(
-  local: string,
-  remote: string,
-): Pick<LabDatabase, "client" | "insert" | "count" | "state"> {
+function mysqlCommands(local: string, remote: string, file: string): Commands {
   return {
+    store: `${local} -e "CREATE DATABASE $word"`,
+    listening: {
+      file,
+      lines: (addresses) => `[mysqld]\nbind-address = ${addresses.join()}`,
+      formerWildcard: "[mysqld]\nsync_binlog = 1\nbind_address = *",
+    },
     client: `${remote} -h ${VIP} -u shop --skip-reconnect`,
     insert: "REPLACE INTO shop.orders VALUES ($row);",
     count: `${local} -Ne 'SELECT count(*) FROM shop.orders'`,
@@ -85,7 +108,7 @@ const MARIADB: LabDatabase = {
     await host.run("systemctl enable --now mariadb");
     if (isServing) await host.run(`mariadb -e '${SHOP}'`);
   },
-  ...mysqlCommands("mariadb", "mariadb"),
+  ...mysqlCommands("mariadb", "mariadb", "/etc/mysql/mariadb.conf.d/zz-pointsman.cnf"),
 };
 
 const MYSQL_BIN = PRODUCTS.mysql.versions["8.4"];
@@ -111,18 +134,20 @@ Restart=on-failure\nRestartForceExitStatus=16\nEnvironment=MYSQLD_PARENT_PID=1`)
       systemctl enable ${isServing ? "--now" : ""} mysql-shop`);
     if (isServing) await host.run(`${MYSQL_CLIENT} -e '${SHOP}'`);
   },
-  ...mysqlCommands(MYSQL_CLIENT, `${MYSQL_BIN}/mysql --no-defaults -P 3307`),
+  ...mysqlCommands(MYSQL_CLIENT, `${MYSQL_BIN}/mysql --no-defaults -P 3307`, "/etc/shop/my.cnf"),
 };
 
 /** With characters that a shell and the server's file treat specially. */
 const CLIENTS_PASSWORD = 'cli ents$"\\ pass';
 
-function redisCommands(port: number): Pick<LabDatabase, "client" | "insert" | "count" | "state"> {
+function redisCommands(port: number, file: string): Commands {
   const cli = `REDISCLI_AUTH='${CLIENTS_PASSWORD}' redis-cli -e -p ${port}`;
   return {
     // It reconnects without a word, so the connection's number must stay the same.
     client: `sed 's/$/\\nCLIENT ID/' -u | ${cli} -h ${VIP} 2>&1 | awk '!/^[0-9]+$/ { bad = 1 } NR % 2 == 0 { ids[$0] } END { exit bad || length(ids) != 1 }'`,
     insert: "SADD orders $row",
+    store: `${cli} SET $word $word`,
+    listening: { file, lines: (addresses) => `bind ${addresses.join(" ")}`, formerWildcard: "bind * -::*" },
     count: `${cli} SCARD orders`,
     state: `${cli} CONFIG GET '*' | paste - - | sort; ${cli} ACL LIST; ${cli} FUNCTION LIST; ${cli} INFO | grep -E '^(aof_current_size|role|master_repl)'`,
   };
@@ -147,7 +172,7 @@ const REDIS: LabDatabase = {
     });
     await host.run("systemctl enable --now redis-server");
   },
-  ...redisCommands(6379),
+  ...redisCommands(6379, "/etc/redis/redis.conf"),
 };
 
 const VALKEY: LabDatabase = {
@@ -166,7 +191,7 @@ const VALKEY: LabDatabase = {
       if (name === "cache" || isServing) await host.run(`systemctl start ${unit}`);
     }
   },
-  ...redisCommands(6400),
+  ...redisCommands(6400, "/etc/valkey/shop.conf"),
 };
 
 export const LAB_DATABASES: Readonly<Record<string, LabDatabase>> = {

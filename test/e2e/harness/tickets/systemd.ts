@@ -2,7 +2,8 @@
  * Real systemd as process 1 of a host, with the supplied agent unit and a test's own units.
  *
  * It must not touch the real machine. So it has its own namespaces, control group and /dev, its root is an overlay in
- * memory, /sys and /proc/sys are read-only, and of the distribution's units it has only a few targets.
+ * memory, /sys and /proc/sys are read-only, and of the distribution's units it has only a few targets. The exception is
+ * `ip_nonlocal_bind`, which belongs to its own network, and is set from its files at each boot.
  * It shares the network, and by default /etc/pointsman, with its `Host`.
  */
 import assert from "node:assert/strict";
@@ -60,7 +61,9 @@ mount --bind ../units lib/systemd/system
 mount --bind ../generators lib/systemd/system-generators
 mount --bind "$LOG" var/log/units
 mount -t proc proc proc
-mount --bind -o ro proc/sys proc/sys
+for file in proc/sys/net/ipv?/ip_nonlocal_bind; do echo 0 > $file; mount --bind $file $file; done
+mount --rbind proc/sys proc/sys
+mount -o remount,bind,ro proc/sys
 mount -t sysfs sysfs sys
 mount -o remount,bind,ro sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
@@ -73,6 +76,7 @@ ln -s pts/ptmx dev/ptmx
 pivot_root . mnt
 umount -l /mnt
 mount --make-rshared /
+/lib/systemd/systemd-sysctl --prefix=/net/ipv4/ip_nonlocal_bind --prefix=/net/ipv6/ip_nonlocal_bind
 exec setpriv --bounding-set -sys_boot,-sys_time,-sys_module,-sys_rawio,-syslog,-audit_control,-audit_write \\
   env -i container=test ${SYSTEMD} --unit=multi-user.target`;
 

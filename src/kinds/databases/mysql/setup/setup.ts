@@ -6,7 +6,9 @@ import { shellWord } from "../../../../io/exec/shell-word.js";
 import { exists } from "../../../../io/files.js";
 import { list } from "../../directory.js";
 import { run } from "../../programs.js";
+import { requireSameLink } from "../../setup/certificate.js";
 import { appendTo, restartHarm, restartLine, setAside, stayDownLines, withInput } from "../../setup/lines.js";
+import type { OutsideLogin } from "../../setup/listening.js";
 import {
   type Instance,
   type Needs,
@@ -16,7 +18,14 @@ import {
   type Start,
   type Task,
 } from "../../setup/product.js";
-import { oncePromoted, readVariables, settingDifferences, unmetOptions } from "../cautions.js";
+import {
+  EXPIRY,
+  keepsEveryLog,
+  oncePromoted,
+  readVariables,
+  settingDifferences,
+  unmetOptions,
+} from "../cautions.js";
 import { blocksHosts, SETTINGS } from "../check.js";
 import { MARIADB } from "../mariadb.js";
 import { MYSQL } from "../mysql.js";
@@ -24,6 +33,8 @@ import { nextVariables, printedVariables } from "../next-start.js";
 import { isOn, parseOptions, Server } from "../server.js";
 import { codeOf, type Row } from "../session.js";
 import { accountLines } from "./accounts.js";
+import { AccountsUnknown, outsideAccounts, planBinding, xProtocolSettings } from "./listening.js";
+import { type Encryption, explained, planEncryption } from "./tls.js";
 
 const QUERY_MS = 15_000;
 /** The folders that the packages' option files include. */
@@ -33,7 +44,6 @@ const INCLUDED: Readonly<Record<string, readonly string[]>> = {
 };
 /** The settings that SET GLOBAL changes without a restart. */
 const DYNAMIC = ["sync_binlog", "innodb_flush_log_at_trx_commit", "gtid_strict_mode", "max_connect_errors"];
-const ANY_ADDRESS = ["", "*", "0.0.0.0", "::"];
 const OWN_SCHEMAS = /^(mysql|sys|performance_schema|test|lost\+found|[#.].*)$/;
 
 export const MYSQL_FAMILY: Product = {
@@ -48,10 +58,10 @@ export const MYSQL_FAMILY: Product = {
     const settings = { kind, data, unit, bin, config, hosts, user: "pointsman", ...keys };
     const server = new Server(name === MYSQL.name ? MYSQL : MARIADB, settings, place);
     const prepare = place.site === serving ? atPrimary : atStandby;
-    return {
-      keys,
-      ...(await prepare(server, task, file, abortAfter(600_000)).finally(() => server.sql.end())),
-    };
+    const { tls, ...changes } = await prepare(server, task, file, abortAfter(600_000)).finally(() =>
+      server.sql.end(),
+    );
+    return { keys: { ...keys, ...(tls && { tls }) }, ...changes };
   },
 };
 
@@ -111,24 +121,34 @@ async function optionFileOf({ name, config }: Instance): Promise<string> {
   return (await exists("/etc/mysql/my.cnf")) ? "/etc/mysql/my.cnf" : "/etc/my.cnf";
 }
 
-type Changes = Omit<Needs, "keys">;
+type Changes = Omit<Needs, "keys"> & Pick<Encryption, "tls">;
 
 async function atPrimary(server: Server, task: Task, file: string, signal: AbortSignal): Promise<Changes> {
   await task.password.make();
   const running = await variablesOf(server, signal);
   if (running !== null && (await server.state(signal)).upstream !== null) throw notServing(task);
-  const client = await clientOf(server, task.instance);
-  const changes = await reconfigure(server, task.instance, file, {}, { running, client });
+  const { client, administrator } = await clientOf(server, task.instance);
   // The accounts are created after the restart, so that the binary log has them.
   const accounts = await accountLines(server, client, running !== null, signal);
-  return { ...changes, lines: [...changes.lines, ...accounts] };
+  const outsiders = (): Promise<OutsideLogin[]> => outsideAccounts(server, running !== null, administrator);
+  const binding = await planBinding(task, running ?? (await server.options()), { outsiders }).catch(
+    (error) => (error instanceof AccountsUnknown ? null : Promise.reject(error)),
+  );
+  // With its own account, the setup can then list the others.
+  if (binding === null) return { lines: accounts };
+  const { settings, ...encryption } = await planEncryption(server, task);
+  const own = { ...binding.settings, ...settings };
+  const changes = await reconfigure(server, task.instance, file, own, { running, client });
+  return { ...changes, ...encryption, lines: [...binding.lines, ...changes.lines, ...accounts] };
 }
 
 async function atStandby(server: Server, task: Task, file: string, signal: AbortSignal): Promise<Changes> {
   const { instance, serving } = task;
-  const read = (): Promise<Row> => server.remote(serving, (session) => readVariables(session, signal));
+  const tls = task.issuer && { tls: { mode: "require" as const } };
+  const encrypted = new Server(server.dialect, { ...server.config, ...tls }, server.place);
+  const read = (): Promise<Row> => encrypted.remote(serving, (session) => readVariables(session, signal));
   await task.password.fetch(() =>
-    read().then(Boolean, (error) => (isDenied(error) ? false : Promise.reject(error))),
+    read().then(Boolean, (error) => (isDenied(error) ? false : Promise.reject(explained(error, task)))),
   );
   const theirs = await read();
   if (isOn(theirs["read_only"])) throw notServing(task);
@@ -136,28 +156,49 @@ async function atStandby(server: Server, task: Task, file: string, signal: Abort
     throw new SetupError(
       `site ${serving} runs version ${theirs["version"]}, but this host has ${instance.name}: install the same`,
     );
-  const { server_id: id = "1" } = await server.options();
+  requireSameLink(task, theirs["ssl_cert"]);
+  const options = await server.options();
+  const { server_id: id = "1" } = options;
   // The step depends on the site, so that no two standbys choose the same `server_id`.
   const step = 1 + Object.keys(task.hosts).sort().indexOf(server.place.site);
-  const own = id === theirs["server_id"] ? { server_id: `${(Number(id) + step) % 2 ** 32}` } : {};
+  const distinct = id === theirs["server_id"] ? { server_id: `${(Number(id) + step) % 2 ** 32}` } : {};
   const running = instance.pid === null ? null : await variablesOf(server, signal);
-  const withNotes = async (changes: Changes): Promise<Changes> => {
-    if (changes.lines.length > 0) return changes;
+  const upstream = running === null ? null : (await server.state(signal)).upstream;
+  const binding = await planBinding(
+    task,
+    upstream === null ? options : (running ?? {}),
+    upstream === null
+      ? { primary: theirs["bind_address"] || "*" }
+      : { outsiders: () => outsideAccounts(server, true, null) },
+  );
+  const { settings, notes, ...encryption } = await planEncryption(server, task, theirs, upstream?.status);
+  const own = { ...distinct, ...binding.settings, ...settings };
+  const complete = async (changes: Changes): Promise<Changes> => {
+    const lines = [...binding.lines, ...changes.lines];
+    if (lines.length > 0) return { ...changes, lines };
     const ours = running === null ? await nextVariables(server) : await oncePromoted(server, running);
-    const notes = settingDifferences(ours, theirs, serving).map((one) => `A setting differs: ${one}.`);
-    return { ...changes, notes };
+    const differing = settingDifferences(ours, theirs, serving).map((one) => `A setting differs: ${one}.`);
+    return { ...changes, ...encryption, notes: [...notes, ...differing] };
   };
-  if (running !== null && (await server.state(signal)).upstream !== null) {
-    const live = { running, client: await clientOf(server, instance) };
-    return withNotes(await reconfigure(server, instance, file, own, live));
+  if (upstream !== null) {
+    const { client } = await clientOf(server, instance);
+    return complete(await reconfigure(server, instance, file, own, { running, client }));
   }
   const lines = [
-    ...(await reconfigure(server, instance, file, own, null)).lines,
+    ...(
+      await reconfigure(
+        server,
+        instance,
+        file,
+        { ...own, ...xProtocolSettings(server, options, theirs) },
+        null,
+      )
+    ).lines,
     ...(await stayDownLines(instance, "mysql")),
   ];
-  if (instance.pid === null && (await server.dataFiles()).length === 0) return withNotes({ lines });
+  if (instance.pid === null && (await server.dataFiles()).length === 0) return complete({ lines });
   const aside = await setAside(instance, await describeData(server), ["*.pem", "*.flag", basename(file)]);
-  return { lines: [...lines, ...aside.lines], harm: aside.harm };
+  return complete({ lines: [...lines, ...aside.lines], harm: aside.harm });
 }
 
 function isDenied(error: unknown): boolean {
@@ -182,14 +223,20 @@ async function socketOf(server: Server, { pid, data }: Instance): Promise<string
   return paths.find((path) => !path.includes("mysqlx")) ?? join(data, "mysql.sock");
 }
 
-/** A command that runs SQL as the administrator. It asks for a password if root needs one. */
-async function clientOf(server: Server, instance: Instance): Promise<string> {
+/** A command that runs SQL as root. It asks for a password if root needs one, and `administrator` is then null. */
+async function clientOf(
+  server: Server,
+  instance: Instance,
+): Promise<{ client: string; administrator: string[] | null }> {
   const words = [await server.program(instance.kind), "-u", "root", "-S", await socketOf(server, instance)];
   const asks = await run("logging in", [...words, "-e", "DO 0"], { timeoutMs: QUERY_MS }).then(
     () => [],
     () => ["-p"],
   );
-  return [...words, ...asks].map(shellWord).join(" ");
+  return {
+    client: [...words, ...asks].map(shellWord).join(" "),
+    administrator: asks.length === 0 ? words : null,
+  };
 }
 
 /**
@@ -208,16 +255,19 @@ async function reconfigure(
   const running = live?.running ?? null;
   const required: Row = { ...SETTINGS, ...dialect.settings };
   const further = (values: Row): Row => ({
-    ...(!ANY_ADDRESS.includes(values["bind_address"] ?? "") && { bind_address: "*" }),
     ...(blocksHosts(values) && { max_connect_errors: "4294967295" }),
-    ...own,
+    ...Object.fromEntries(Object.entries(own).filter(([name, value]) => values[name] !== value)),
   });
   const only = (names: readonly string[]): Row =>
     Object.fromEntries(names.map((name) => [name, required[name]]));
   const { plugin } = dialect;
   const lacksPlugin = plugin !== undefined && !options["plugin_load_add"]?.includes(plugin);
+  const unmet = await unmetOptions(server, required);
+  // Logs that were kept before the setup may be somebody's backup, so only a new log gets an expiry.
+  const isNewLog = dialect === MARIADB && unmet.includes("log_bin") && !isOn(running?.["log_bin"]);
   const missing: Row = {
-    ...only(await unmetOptions(server, required)),
+    ...only(unmet),
+    ...(isNewLog && keepsEveryLog(options) && EXPIRY),
     // The parsed options hold `skip-name-resolve` as a negated `name_resolve`.
     ...further({
       ...options,

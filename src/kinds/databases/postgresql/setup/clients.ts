@@ -1,25 +1,39 @@
 /** What clients would miss at a standby: the primary's logins, which the setup offers to add, and its settings. */
+
+import { listed } from "../../differences.js";
 import { DatabaseError } from "../../error.js";
-import type { Needs, Task } from "../../setup/product.js";
+import { virtualAddresses } from "../../listening.js";
+import { type Needs, SetupError, type Task } from "../../setup/product.js";
 import { accessOf, configuredAccess } from "../drift.js";
-import { partiesOf } from "../logins.js";
+import { partiesOf, refusedRules } from "../logins.js";
 import { fetchProfile } from "../profile.js";
 import type { Server } from "../server.js";
 import { quoted, type Settings } from "../settings.js";
-import { admitClients } from "./hba.js";
+import { admitClients, outsideRules } from "./hba.js";
 
-/** `options`: those that find the standby's configuration. Rejects if the two cannot be compared. */
+/**
+ * `options`: those that find the standby's configuration. `isEmpty`: it has yet to get the data. Rejects if the two
+ * cannot be compared, and with `SetupError` if an empty standby would admit more than the primary.
+ */
 export async function clientNeeds(
   server: Server,
   serving: Task["serving"],
   options: readonly string[],
+  isEmpty: boolean,
 ): Promise<Required<Pick<Needs, "logins" | "notes">>> {
   const theirs = await fetchProfile(server, server.address(serving));
   if (theirs?.access === undefined) throw new DatabaseError(`site ${serving} has not described its own yet`);
   // A copy of that line could keep this server from starting.
   if (theirs.isInvalid) throw new DatabaseError(`pg_hba.conf has an invalid line at site ${serving}`);
   const { files, access } = await configuredAccess(server, options, theirs);
-  const { lines, left } = await admitClients(files, accessOf(theirs), access, await partiesOf(server));
+  const parties = await partiesOf(server);
+  const onlyHere = isEmpty ? refusedRules(access, accessOf(theirs), parties).map(({ text }) => text) : [];
+  const wider = outsideRules(onlyHere, [...parties.hosts, ...virtualAddresses(server.place)]);
+  if (wider.length > 0)
+    throw new SetupError(
+      `this standby would admit clients that site ${serving} refuses: remove ${listed(wider.map(({ text }) => `\`${text}\``))} from ${files.hba}`,
+    );
+  const { lines, left } = await admitClients(files, accessOf(theirs), access, parties);
   const notes = left.map(
     ({ text, why }) =>
       `warning: only site ${serving} admits \`${text}\`${why === undefined ? "" : ` (${why})`}. That needs more than can be copied, such as a password or a certificate: set it up here yourself`,

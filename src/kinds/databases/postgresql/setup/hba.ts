@@ -7,6 +7,7 @@ import { appendTo, keepCopy, nameForOld, withInput } from "../../setup/lines.js"
 import type { AccessFiles } from "../hba-files.js";
 import {
   addressRange,
+  contains,
   matches,
   mayOverlap,
   nameRange,
@@ -17,7 +18,9 @@ import {
 } from "../hba-rule.js";
 import { type Access, type Parties, type Refusal, refusedMaps, refusedRules } from "../logins.js";
 
-const WITH_PASSWORD = ["scram-sha-256", "md5", "password", "trust"];
+/** The methods with which the server proves that it knows the password too, as channel binding requires. */
+const MUTUAL = ["scram-sha-256", "md5"];
+const WITH_PASSWORD = [...MUTUAL, "password", "trust"];
 
 export interface Login {
   readonly user: string;
@@ -26,7 +29,13 @@ export interface Login {
 }
 
 /** Commands that make pg_hba.conf accept these logins. `present`: its rules. */
-export function hbaLines(file: string, present: readonly string[], logins: readonly Login[]): string[] {
+export function hbaLines(
+  file: string,
+  present: readonly string[],
+  logins: readonly Login[],
+  bindsChannel = false,
+): string[] {
+  const methods = bindsChannel ? MUTUAL : WITH_PASSWORD;
   const rules = parseRules(present);
   const added: string[] = [];
   let isShadowed = false;
@@ -37,10 +46,10 @@ export function hbaLines(file: string, present: readonly string[], logins: reado
       const scope = login.map((range) => [range]);
       // A rule for a group or a host name may match too.
       const first = rules.find((rule) =>
-        WITH_PASSWORD.includes(rule.method) ? matches(rule, login) : mayOverlap(rule.scope, scope),
+        methods.includes(rule.method) ? matches(rule, login) : mayOverlap(rule.scope, scope),
       );
       if (first === undefined) return true;
-      const isRefused = !WITH_PASSWORD.includes(first.method);
+      const isRefused = !methods.includes(first.method);
       isShadowed ||= isRefused;
       return isRefused;
     });
@@ -51,6 +60,15 @@ export function hbaLines(file: string, present: readonly string[], logins: reado
   return isShadowed
     ? added.map((line) => `sed -i --follow-symlinks ${shellWord(`1i ${line}`)} ${shellWord(file)}`)
     : appendTo(file, added);
+}
+
+/** The rules that admit other hosts than `own`: the addresses of the database's hosts, and the one that moves. */
+export function outsideRules(present: readonly string[], own: readonly string[]): Rule[] {
+  const inside = ["127.0.0.0/8", "::1", "localhost", "samehost", ...own].map(addressRange);
+  return parseRules(present).filter(
+    ({ method, scope: [connections, , , addresses = []] }) =>
+      method !== "reject" && `${connections}` !== "local" && !addresses.every((one) => contains(inside, one)),
+  );
 }
 
 export interface Admission {

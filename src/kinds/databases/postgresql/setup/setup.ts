@@ -5,9 +5,12 @@ import { abortAfter } from "../../../../io/deadline.js";
 import { shellWord } from "../../../../io/exec/shell-word.js";
 import { exists } from "../../../../io/files.js";
 import { list } from "../../directory.js";
+import { isWildcard, POSTGRESQL_LIST, readList, virtualAddresses } from "../../listening.js";
 import { run } from "../../programs.js";
 import { sitesAddresses } from "../../setup/addresses.js";
+import { requireSameLink } from "../../setup/certificate.js";
 import { appendTo, restartHarm, restartLine, setAside, stayDownLines, withInput } from "../../setup/lines.js";
+import { type OutsideLogin, planListening } from "../../setup/listening.js";
 import {
   type Instance,
   type Needs,
@@ -19,14 +22,16 @@ import {
 } from "../../setup/product.js";
 import { readRules } from "../hba-files.js";
 import { Installation, type PostgresqlConfig } from "../installation.js";
+import { partiesOf } from "../logins.js";
 import { writeProfile } from "../profile.js";
 import { LIMITS, SETTINGS, unmetGrants, unmetSettings } from "../requirements.js";
 import { Server, SIGNAL } from "../server.js";
-import { SETTINGS_FILE, type Settings } from "../settings.js";
+import { quoted, SETTINGS_FILE, type Settings } from "../settings.js";
 import { clientNeeds } from "./clients.js";
-import { hbaLines } from "./hba.js";
+import { hbaLines, type Login, outsideRules } from "./hba.js";
 import { storePassword, verifierOf } from "./login.js";
 import { behindScript, SUSE_BIN } from "./suse.js";
+import { explained, provideForCopy, TLS_SETTINGS, tlsKeyOf, tlsSettings } from "./tls.js";
 
 const DEBIAN = "/etc/postgresql";
 const USER = "pointsman";
@@ -39,7 +44,12 @@ export const POSTGRESQL: Product = {
   locate,
   async needs(task) {
     const { instance, place, hosts, serving } = task;
-    const server = new Server(configOf(instance, hosts), place);
+    const config = configOf(instance, hosts);
+    const tls = task.issuer && (await tlsKeyOf(new Installation(config), task));
+    const server = new Server(
+      { ...config, security: tls ? { sslmode: tls.mode, ...tls.options } : {} },
+      place,
+    );
     if (await exists(server.path("patroni.dynamic.json")))
       throw new SetupError(
         "Patroni manages this server, and the agent must work with it: see docs/guides/patroni.md",
@@ -50,7 +60,7 @@ export const POSTGRESQL: Product = {
       throw new SetupError(`the server has version ${version}: the agent needs PostgreSQL 15 or later`);
     const prepare = place.site === serving ? atPrimary : atStandby;
     const changes = await prepare(server, task).finally(() => server.sql.end());
-    return { keys: (await findsPrograms(server)) ? { bin: null } : {}, ...changes };
+    return { keys: { ...((await findsPrograms(server)) && { bin: null }), tls }, ...changes };
   },
 };
 
@@ -131,7 +141,7 @@ async function atPrimary(server: Server, task: Task): Promise<Changes> {
   const statements = (await unmetGrants(USER, sql, verifier)).map((one) => `${one.sql};`);
   if (stored !== "" && stored !== verifier) statements.push(`ALTER ROLE ${USER} PASSWORD '${verifier}';`);
   const notes = await writeProfile(server);
-  const needs = await reconfigure(server, task, settings, {});
+  const needs = await reconfigure(server, task, settings, {}, true);
   return {
     ...needs,
     lines: [...withInput(await psqlOf(server, settings), statements), ...needs.lines],
@@ -148,11 +158,13 @@ async function atStandby(server: Server, task: Task): Promise<Changes> {
     await storePassword(server, password);
     return ask("SELECT").then(
       () => true,
-      (error: Error) => (/password authentication/.test(error.message) ? false : Promise.reject(error)),
+      (error: Error) =>
+        /password authentication/.test(error.message) ? false : Promise.reject(explained(error, task)),
     );
   });
   const theirs: Settings = JSON.parse(await ask(SETTINGS));
   if (theirs["in_hot_standby"] === "on") throw notServing(task);
+  requireSameLink(task, theirs["ssl_cert_file"]);
   const version = `${theirs["server_version_num"]}`.slice(0, 2);
   const own = await versionOf(server);
   if (own !== version)
@@ -164,16 +176,33 @@ async function atStandby(server: Server, task: Task): Promise<Changes> {
     hasDatabase &&
     (await server.text(SIGNAL)) !== null &&
     (await server.control()).system === (await ask("SELECT system_identifier FROM pg_control_system()"));
+  await provideForCopy(server, task, theirs);
   if (isStandby)
-    return reconfigureStandby(server, task, instance.pid === null ? null : await settingsOf(server), theirs);
+    return reconfigureStandby(
+      server,
+      task,
+      instance.pid === null ? null : await settingsOf(server),
+      theirs,
+      true,
+    );
   // A configuration inside the data directory comes with the copy.
   const isCopied = instance.config?.startsWith(`${instance.data}/`);
   const stayDown = SUSE_BIN.test(`${instance.bin}`) ? await stayDownLines(instance, "PG_VERSION") : [];
   const prepare = hasDatabase ? reconfigure : reconfigureStandby;
-  const needs = isCopied ? { lines: [] } : await prepare(server, task, null, theirs);
+  const needs = isCopied
+    ? await forCopiedList(task, theirs)
+    : await prepare(server, task, null, theirs, false);
   if (!hasDatabase) return { ...needs, lines: [...needs.lines, ...stayDown] };
   const { lines, harm } = await setAside(instance, await describeData(server));
   return { lines: [...needs.lines, ...stayDown, ...lines], harm };
+}
+
+/** The copy listens as the primary does, but at this host's address in place of the primary's. */
+async function forCopiedList(task: Task, theirs: Settings): Promise<Changes> {
+  const primary = `${theirs["listen_addresses"]}`;
+  const list = await readList(POSTGRESQL_LIST, primary);
+  if (list.some(({ addresses }) => addresses.some(isWildcard))) return { lines: [] };
+  return { lines: (await planListening(task, POSTGRESQL_LIST, "localhost", { primary })).lines };
 }
 
 /** What the agent needs and, once it has that, what the primary's clients need. */
@@ -182,14 +211,20 @@ async function reconfigureStandby(
   task: Task,
   running: Settings | null,
   theirs: Settings,
+  hasData: boolean,
 ): Promise<Changes> {
-  const changes = await reconfigure(server, task, running, theirs);
+  const changes = await reconfigure(server, task, running, theirs, hasData);
   if (changes.lines.length > 0) return changes;
   const options = optionsFor(running?.["config_file"] ?? `${task.instance.config}`);
-  const { logins, notes } = await clientNeeds(server, task.serving, options).catch(({ message }: Error) => ({
-    logins: [],
-    notes: [`warning: the access rules and settings were not compared: ${message}`],
-  }));
+  const { logins, notes } = await clientNeeds(server, task.serving, options, !hasData).catch(
+    (error: Error) => {
+      if (error instanceof SetupError) throw error;
+      return {
+        logins: [],
+        notes: [`warning: the access rules and settings were not compared: ${error.message}`],
+      };
+    },
+  );
   const reload =
     running === null || logins.length === 0 ? [] : withInput(await psqlOf(server, running), [RELOAD]);
   return { lines: [], logins: [...logins, ...reload], notes };
@@ -216,19 +251,45 @@ async function psqlOf(server: Server, settings: Settings): Promise<string> {
   return `cd /; runuser -u ${shellWord((await server.owner()).name)} -- ${command}`;
 }
 
-/** `running`: null if the server is, or will be, stopped. `theirs`: the primary's settings, at a standby. */
+/**
+ * `running`: null if the server is, or will be, stopped. `theirs`: the primary's settings, at a standby. `hasData`: it
+ * is the primary, or a standby that stays.
+ */
 async function reconfigure(
   server: Server,
   task: Task,
   running: Settings | null,
   theirs: Settings,
+  hasData: boolean,
 ): Promise<Changes> {
   const { instance, isSynchronous } = task;
   const config = running?.["config_file"] ?? `${instance.config}`;
   const options = optionsFor(config);
-  const needsWildcard = (await Promise.all(server.place.addresses.map(mayBindAbsent))).includes(false);
+  const present: Record<string, string> = { ...running };
+  for (const name of ["hba_file", "listen_addresses", ...TLS_SETTINGS])
+    present[name] ??= await server.configured(name, options);
+  const { hba_file: hba = "", listen_addresses: list = "" } = present;
+  const rules = await readRules(server, hba);
+  const outside = outsideRules(rules, [
+    ...(await partiesOf(server)).hosts,
+    ...virtualAddresses(server.place),
+  ]);
+  const outsiders = async (): Promise<OutsideLogin[]> =>
+    outside.map(({ text, method }) => ({ name: `\`${text}\` in ${hba}`, needsPassword: method !== "trust" }));
+  const standing = hasData ? { outsiders } : { primary: `${theirs["listen_addresses"]}` };
+  const listening = await planListening(task, POSTGRESQL_LIST, list, standing);
+  const further = [
+    ...(listening.value === list
+      ? []
+      : [{ name: "listen_addresses", wanted: quoted(listening.value), takes: "restart" }]),
+    ...Object.entries(await tlsSettings(server, task, present, hasData, outside)).map(([name, wanted]) => ({
+      name,
+      wanted,
+      takes: "reload",
+    })),
+  ];
   const unmetIn = (settings: Settings): { name: string; wanted: unknown; takes: string }[] => [
-    ...unmetSettings(server, settings, isSynchronous, needsWildcard),
+    ...unmetSettings(server, settings, isSynchronous),
     ...LIMITS.filter((name) => Number(settings[name]) < Number(theirs[name])).map((name) => ({
       name,
       wanted: theirs[name],
@@ -244,21 +305,20 @@ async function reconfigure(
     ...LIMITS,
   ]))
     next[name] = await server.configured(name, options);
-  const pending = running === null ? [] : unmetIn(running);
+  const pending = running === null ? [] : [...further, ...unmetIn(running)];
   // The running server may have a setting from its command line.
-  const missing = unmetIn(next).filter(
-    ({ name }) => running === null || pending.some((one) => one.name === name),
-  );
+  const missing = [
+    ...further,
+    ...unmetIn(next).filter(({ name }) => running === null || pending.some((one) => one.name === name)),
+  ];
   const overrides = running === null ? "" : ((await server.text(SETTINGS_FILE)) ?? "");
   const textFor = (isOverridden: boolean): string[] =>
     missing
       .filter(({ name }) => new RegExp(`^${name}\\b`, "m").test(overrides) === isOverridden)
       .map(({ name, wanted }) => `${name} = ${wanted}`);
-  const access = await accessLines(
-    server,
-    running?.["hba_file"] ?? (await server.configured("hba_file", options)),
-  );
+  const access = hbaLines(hba, rules, await agentLogins(server), task.issuer !== null);
   const lines = [
+    ...listening.lines,
     ...appendTo(config, textFor(false)),
     ...appendTo(server.path(SETTINGS_FILE), textFor(true)),
     ...access,
@@ -271,22 +331,18 @@ async function reconfigure(
 }
 
 /**
- * Commands that open pg_hba.conf to the agents. This host's own address is included for a site that copies this
+ * The logins that pg_hba.conf must admit. This host's own address is included for a site that copies this
  * configuration, and the virtual address for the test write.
  */
-async function accessLines(server: Server, file: string): Promise<string[]> {
-  return hbaLines(file, await readRules(server, file), [
+async function agentLogins(server: Server): Promise<Login[]> {
+  return [
     ...(await sitesAddresses(server.config.hosts)).map((address) => ({
       user: USER,
       address,
       databases: ["postgres", "replication"],
     })),
-    ...server.place.addresses.map((one) => ({
-      user: USER,
-      address: one.replace(/\/.*/, ""),
-      databases: ["postgres"],
-    })),
-  ]);
+    ...virtualAddresses(server.place).map((address) => ({ user: USER, address, databases: ["postgres"] })),
+  ];
 }
 
 /** Says whether the database has data. Objects that users create have OIDs from 16384 up. */
@@ -295,10 +351,4 @@ async function describeData(server: Server): Promise<string> {
     "find base pg_tblspc -maxdepth 2 -regex '.*/[0-9]+' -printf '%f\\n' | awk '$1 >= 16384' | wc -l";
   const isUsed = Number(await server.shell("listing its files", script)) > 0;
   return isUsed ? "another database, WITH DATA" : "a database without tables, as the package makes it";
-}
-
-/** Whether this host lets a server bind that address while it is at another site. */
-async function mayBindAbsent(address: string): Promise<boolean> {
-  const file = `/proc/sys/net/ipv${address.includes(":") ? 6 : 4}/ip_nonlocal_bind`;
-  return (await readFile(file, "utf8").catch(() => "")).trim() === "1";
 }

@@ -8,8 +8,10 @@ export function authLines({ config: { secretFile } }: Server): string[] {
 }
 
 export async function clientOf(server: Server, site = server.place.site): Promise<string> {
-  const { kind, user } = server.config;
+  const { kind, user, tls } = server.config;
   const { host, port } = server.address(site);
   const words = [await server.program(`${kind}-cli`), "-e", "-h", host, "-p", `${port}`];
+  if (tls?.caFile)
+    words.push("--tls", "--cacert", tls.caFile, "--cert", `${tls.certFile}`, "--key", `${tls.keyFile}`);
   return [...words, ...(user === "default" ? [] : ["--user", user])].map(shellWord).join(" ");
 }

@@ -3,12 +3,12 @@ import type { SiteId } from "../../../../core/base/ids.js";
 import { shellWord } from "../../../../io/exec/shell-word.js";
 import { printableLine } from "../../../../io/log/printable.js";
 import { keepCopy } from "../../setup/lines.js";
-import type { Needs } from "../../setup/product.js";
-import type { Line } from "../config-file.js";
+import { type Needs, SetupError } from "../../setup/product.js";
+import { type Line, readSettings } from "../config-file.js";
 import type { Server } from "../server.js";
 import type { Session } from "../session.js";
 import { settingDifferences } from "../unreplicated.js";
-import { missingUsers, runningUsers, storedUsers } from "../users.js";
+import { missingUsers, needsNoPassword, runningUsers, storedUsers } from "../users.js";
 import { authLines, clientOf } from "./client.js";
 
 type Differences = Required<Pick<Needs, "logins" | "notes">>;
@@ -35,6 +35,14 @@ async function compareUsers(
 ): Promise<Differences> {
   const { users: stored, file } = await storedUsers(server.config.config);
   const theirs = await runningUsers(server, primary);
+  const settings = await readSettings(server.config.config);
+  const isWider = (name: string): boolean =>
+    needsNoPassword(stored, name, settings) && !needsNoPassword(theirs, name, {});
+  const open = own === null ? [...stored.keys()].filter(isWider) : [];
+  if (open.length > 0)
+    throw new SetupError(
+      `this standby would admit ${open.join(" and ")} without a password, unlike site ${serving}: correct that in ${file}`,
+    );
   const missing = [
     ...(await missingUsers(stored, theirs, primary)),
     ...(own === null ? [] : await missingUsers(await runningUsers(server, own), theirs, primary)),

@@ -7,8 +7,11 @@ import { basename, dirname, join, resolve } from "node:path";
 import { shellWord } from "../../../../io/exec/shell-word.js";
 import { matchesWildcard } from "../../../../io/wildcards.js";
 import { list } from "../../directory.js";
+import { isWildcard, REDIS_LIST, readList } from "../../listening.js";
 import { run } from "../../programs.js";
+import { requireSameLink } from "../../setup/certificate.js";
 import { appendTo, restartHarm, restartLine, setAside, withInput } from "../../setup/lines.js";
+import { type OutsideLogin, planListening } from "../../setup/listening.js";
 import {
   type Instance,
   type Needs,
@@ -22,10 +25,11 @@ import { unmetSettings } from "../check.js";
 import { readSettings } from "../config-file.js";
 import { readSeal, STANDBY } from "../seal.js";
 import { NAMES, type RedisConfig, Server } from "../server.js";
-import type { Fields, Info } from "../session.js";
+import { type Fields, type Info, isRefused } from "../session.js";
 import { hashOf } from "../users.js";
 import { authLines, clientOf } from "./client.js";
 import { compareWith } from "./differences.js";
+import { type Encryption, explained, planEncryption } from "./tls.js";
 
 const KINDS = ["redis", "valkey"] as const;
 const OWN_USER = "pointsman";
@@ -99,15 +103,22 @@ async function look(server: Server, site = server.place.site, via?: string): Pro
     .catch((error: Error) => (error.message.includes("WRONGPASS") ? null : Promise.reject(error)));
   if (session === null) return null;
   try {
-    const names = ["append*", "log*", "replica-read-only", "bind", "protected-mode", "save"];
+    const names = ["append*", "log*", "replica-read-only", "bind", "protected-mode", "save", "tls-*"];
     return { info: await session.info(), settings: await session.settings(...names) };
   } finally {
     session.end();
   }
 }
 
-function keysOf({ config: { kind, config, user, secretFile } }: Server): object {
+/** The same server, as the agent will reach it. */
+function encrypted({ config, place }: Server, { keys }: Encryption): Server {
+  return new Server({ ...config, ...keys }, place);
+}
+
+function keysOf({ config: { kind, config, user, secretFile, hosts, tls } }: Server): object {
   return {
+    hosts,
+    ...(tls && { tls }),
     ...(config !== `/etc/${kind}/${kind}.conf` && { config }),
     ...(user !== "default" && { user }),
     ...(secretFile !== null && { secretFile }),
@@ -120,9 +131,15 @@ function userRules(password: string): string {
 
 async function atPrimary(task: Task): Promise<Needs> {
   const { instance, password } = task;
-  const { requirepass, aclfile } = await readSettings(`${instance.config}`);
+  const next = await readSettings(`${instance.config}`);
+  const { requirepass, aclfile } = next;
   let server = serverOf(task, { user: "default", secretFile: null });
-  let seen = await look(server);
+  let seen = await look(server).catch((error: Error) => {
+    if (!isRefused(error)) throw error;
+    throw new SetupError(
+      `${instance.name} does not listen at ${server.address().host}, as the other sites need. It cannot admit only some hosts, so add that address to \`bind\` yourself, with a password or a firewall for the others`,
+    );
+  });
   if (seen === null) await password.make(requirepass || undefined);
   for (const user of ["default", OWN_USER]) {
     if (seen !== null) break;
@@ -136,35 +153,56 @@ async function atPrimary(task: Task): Promise<Needs> {
     );
   }
   if (!seen.info.isPrimary) throw notServing(task);
-  return reconfigure(server, instance, seen, await replicaLines(server));
+  const encryption = await planEncryption(server, task, next);
+  const needs = await reconfigure(server, task, { seen, encryption, first: await replicaLines(server) });
+  const { hosts, tls } = encryption.keys;
+  const note = `The other sites will replicate from ${hosts[task.serving]}, with TLS: open that port between the database's hosts.`;
+  return { ...needs, notes: tls ? [note] : [] };
 }
 
 async function atStandby(task: Task): Promise<Needs> {
   const { instance, password, serving } = task;
   let server = serverOf(task, { user: "default", secretFile: null });
-  if ((await look(server, serving)) === null)
+  const { config } = server.config;
+  const next = await readSettings(config);
+  const encryption = await planEncryption(server, task, next);
+  // Not even the first login crosses the link in the clear.
+  const lookAtPrimary = (): Promise<Seen | null> => {
+    const remote = encrypted(server, encryption);
+    return look(remote, serving).catch((error) =>
+      Promise.reject(remote.config.tls ? explained(error, remote, task) : error),
+    );
+  };
+  if ((await lookAtPrimary()) === null)
     await password.fetch(async () => {
       for (const user of ["default", OWN_USER]) {
         server = serverOf(task, { user, secretFile: password.file });
-        if ((await look(server, serving)) !== null) return true;
+        if ((await lookAtPrimary()) !== null) return true;
       }
       return false;
     });
-  if (!(await look(server, serving))?.info.isPrimary) throw notServing(task);
-  const { config } = server.config;
-  const login = await loginLines(server);
+  const theirs = await lookAtPrimary();
+  if (!theirs?.info.isPrimary) throw notServing(task);
+  requireSameLink(task, theirs.settings["tls-cert-file"]);
+  const first = await loginLines(server);
   const seen = instance.pid === null ? null : await look(server).catch(() => null);
   const withDifferences = async (needs: Needs): Promise<Needs> =>
-    needs.lines.length > 0 ? needs : { ...needs, ...(await compareWith(server, serving, seen !== null)) };
+    needs.lines.length > 0
+      ? needs
+      : { ...needs, ...(await compareWith(encrypted(server, encryption), serving, seen !== null)) };
   if (seen?.info.isPrimary === false)
-    return withDifferences(await reconfigure(server, instance, seen, login));
-  const next = await readSettings(config);
+    return withDifferences(await reconfigure(server, task, { seen, encryption, first }));
   if (seen === null && instance.pid !== null && /^(?!127\.0\.0\.1 0$)\S+ \d+$/.test(next["replicaof"] ?? ""))
     throw new SetupError(
       `this replica does not accept the agent's login. Run this as root, and restart it:`,
-      ...login,
+      ...first,
     );
-  const { lines } = await reconfigure(server, instance, null, login);
+  const { keys, lines } = await reconfigure(server, task, {
+    seen: null,
+    encryption,
+    first,
+    primary: theirs.settings,
+  });
   // Seal the server as a standby, or it would start as a second primary after a reboot.
   const seal = (await readSeal(config)).isSealed
     ? []
@@ -176,12 +214,12 @@ async function atStandby(task: Task): Promise<Needs> {
   const isData = (name: string): boolean =>
     !["lost+found", ...SPARED].some((one) => matchesWildcard(name, one));
   if (instance.pid === null && !(await list(instance.data)).some(isData))
-    return withDifferences({ keys: keysOf(server), lines: [...lines, ...seal] });
+    return withDifferences({ keys, lines: [...lines, ...seal] });
   const aside = await setAside(instance, await describeData(server, instance, next), SPARED);
-  return { keys: keysOf(server), lines: [...lines, ...seal, ...aside.lines], harm: aside.harm };
+  return { keys, lines: [...lines, ...seal, ...aside.lines], harm: aside.harm };
 }
 
-/** Gives a standby the primary's login. If the primary has no password, the standby must be just as open. */
+/** Gives a standby the primary's login. If the primary has no password, the standby must admit the same clients. */
 async function loginLines(server: Server): Promise<string[]> {
   const { config, user, secretFile } = server.config;
   const next = await readSettings(config);
@@ -214,42 +252,86 @@ function appendSecret(config: string, setting: string, secretFile: string): stri
   return `printf '\\n${setting} "%s"\\n' ${quoted} >> ${shellWord(config)}`;
 }
 
-/** `seen`: null if the server is, or will be, stopped. `first`: commands to run before the other edits of its file. */
+interface Situation {
+  /** Null if the server is, or will be, stopped. */
+  readonly seen: Seen | null;
+  readonly encryption: Encryption;
+  /** Commands to run before the other edits of its file. */
+  readonly first: readonly string[];
+  /** The primary's settings, if this server has yet to get the data. */
+  readonly primary?: Fields;
+}
+
 async function reconfigure(
   server: Server,
-  instance: Instance,
-  seen: Seen | null,
-  first: readonly string[],
+  task: Task,
+  { seen, encryption, first, primary }: Situation,
 ): Promise<Needs> {
+  const { instance } = task;
   const { config, kind } = server.config;
-  const unmetIn = (settings: Fields): (readonly [string, string])[] => [
-    ...unmetSettings(settings),
-    // The server must listen on all addresses, because it cannot bind a virtual one that arrives after its start.
-    ...(/^$|(^| )-?(\*|0\.0\.0\.0)( |$)/.test(settings["bind"] ?? "") ? [] : [["bind", "* -::*"] as const]),
-  ];
+  const keys = keysOf(encrypted(server, encryption));
   const next = await readSettings(config);
-  const text = unmetIn(next).map((words) => words.join(" "));
+  const [inFile, inMemory] = [
+    await planBind(server, task, next, primary),
+    seen && (await planBind(server, task, seen.settings)),
+  ];
+  const differing = (settings: Fields, wanted: Fields): (readonly [string, string])[] =>
+    Object.entries(wanted).filter(([name, value]) => settings[name] !== value);
+  const text = [
+    ...[...unmetSettings(next), ...inFile.unmet].map((words) => words.join(" ")),
+    ...differing(next, encryption.settings).map((words) => words.join(" ")),
+  ];
   const hasLog = Boolean(next["logfile"] || seen?.settings["logfile"]);
   if (!hasLog) text.push(`logfile ${kind}.log`);
   const stored = [...first, ...appendTo(config, text)];
-  if (seen === null) return { keys: keysOf(server), lines: stored };
+  if (seen === null) return { keys, lines: [...inFile.lines, ...stored] };
   const client = await clientOf(server);
-  const live = unmetIn(seen.settings).map(
-    ([name, value]) => `${client} CONFIG SET ${name} ${shellWord(value)}`,
-  );
+  const set = (pairs: readonly (readonly string[])[]): string[] =>
+    pairs.length === 0 ? [] : [`${client} CONFIG SET ${pairs.flat().map(shellWord).join(" ")}`];
+  const live = [
+    ...[...unmetSettings(seen.settings), ...(inMemory?.unmet ?? [])].flatMap((pair) => set([pair])),
+    // The server checks the files and the port together.
+    ...set(differing(seen.settings, encryption.settings)),
+  ];
   // Wait for the append-only file: a server that restarted with `appendonly yes` before it is complete would be empty.
   if (next["appendonly"] !== "yes")
     live.push(
       `while ${client} INFO persistence | grep -qE 'aof_rewrite_(in_progress|scheduled):1'; do sleep 1; done`,
       `${client} INFO persistence | grep aof_last_bgrewrite_status:ok`,
     );
-  const lines = [...(live.length === 0 ? [] : authLines(server)), ...live, ...stored];
-  if (seen.settings["logfile"]) return { keys: keysOf(server), lines };
-  return {
-    keys: keysOf(server),
-    lines: [...lines, restartLine(instance, lines)],
-    harm: restartHarm(instance),
-  };
+  // An existing replica moves to the primary's TLS port, and continues where it was.
+  const source = encrypted(server, encryption).address(task.serving);
+  const { master_host: host, master_port: port } = seen.info.fields;
+  if (encryption.keys.tls && host === source.host && port !== `${source.port}`) {
+    live.push(...set([["tls-replication", "yes"]]), `${client} REPLICAOF ${shellWord(host)} ${source.port}`);
+    stored.push(...appendTo(config, ["tls-replication yes", `replicaof ${host} ${source.port}`]));
+  }
+  const forHost = inFile.lines.length > 0 ? inFile.lines : (inMemory?.lines ?? []);
+  const lines = [...forHost, ...(live.length === 0 ? [] : authLines(server)), ...live, ...stored];
+  if (seen.settings["logfile"]) return { keys, lines };
+  return { keys, lines: [...lines, restartLine(instance, lines)], harm: restartHarm(instance) };
+}
+
+/** `settings`: those of the file, or of the running server. `primary`: as in `Situation`. Throws `SetupError`. */
+async function planBind(
+  { config: { config, secretFile } }: Server,
+  task: Task,
+  settings: Fields,
+  primary?: Fields,
+): Promise<{ readonly unmet: (readonly [string, string])[]; readonly lines: readonly string[] }> {
+  const { bind = "* -::*" } = settings;
+  const needsPassword = secretFile !== null;
+  const outsiders = async (): Promise<OutsideLogin[]> => [
+    { name: needsPassword ? "its users" : "the default user, who has no password", needsPassword },
+  ];
+  const standing = primary ? { primary: `${primary["bind"]}` } : { outsiders };
+  const { value, lines } = await planListening(task, REDIS_LIST, bind, standing);
+  const list = await readList(REDIS_LIST, value);
+  if (!needsPassword && list.some(({ addresses }) => addresses.some(isWildcard)))
+    throw new SetupError(
+      `${task.instance.name} listens at every address, without a password: set \`requirepass\`, or name its addresses under \`bind\`, in ${config} and in the running server`,
+    );
+  return { unmet: value === bind ? [] : [["bind", value]], lines };
 }
 
 async function describeData(server: Server, { pid, name }: Instance, next: Fields): Promise<string> {
