@@ -54,6 +54,8 @@ export interface ClusterShape {
   readonly stopMs?: number;
   /** The first group has a database, with this `data.loss` in bytes. */
   readonly dataLoss?: number | "none";
+  /** The databases report writes this long before they are on disk, as Redis does. Unit: ms. */
+  readonly dataBufferMs?: number;
   /** `data.strict`, with a `dataLoss` of "none". */
   readonly dataStrict?: boolean;
   /** `data.confirmCrash: false`, with a `dataLoss` of "none". */

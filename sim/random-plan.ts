@@ -92,6 +92,9 @@ function withData(plan: Plan): Plan {
     dataLoss,
     ...(dataLoss === "none" && new Dice(plan.seed, "strict").chance(0.4) && { dataStrict: true }),
     ...(dataLoss === "none" && new Dice(plan.seed, "crashes").chance(0.6) && { dataSkipsConfirm: true }),
+    ...(dataLoss !== "none" &&
+      !anyAgent &&
+      new Dice(plan.seed, "buffers").chance(0.5) && { dataBufferMs: 500 }),
     promotionChecks: false,
   };
   const targets = faultTargetsOf(cluster, dice);

@@ -144,6 +144,9 @@ function run(plan: Plan, options: RunOptions): SimResult {
     const hosts = new Hosts(world, documentOf(plan.cluster));
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
     hosts.allowsWitnesses = plan.cluster.allowsWitnesses === true;
+    hosts.forEach(({ databases }) => {
+      for (const { database } of databases.values()) database.bufferMs = plan.cluster.dataBufferMs ?? 0;
+    });
     probeDatabases(world, hosts);
     new ServedCheck(world, hosts);
     options.attach?.(world, hosts);

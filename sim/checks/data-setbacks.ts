@@ -1,6 +1,6 @@
 /**
  * What may be lost when a directory is restored, or an impostor confirms writes (docs/internals/protocol.md, C8 and
- * C9): only what `loss` allows, and the window of writes that the witnesses could not know of.
+ * C9): what a crash can take, up to `loss`, and the window of writes that the witnesses could not know of.
  */
 import type { Reached } from "../../src/core/model/database/data.js";
 import { WRITE_BYTES, type Write } from "../hosts/database.js";
@@ -32,6 +32,13 @@ export class SetbackWindow {
   /** The leader has granted a lease, for a report that was sent at `askedAtMs` or later. */
   onHeard(askedAtMs: number): void {
     if (askedAtMs > this.#termSinceMs) this.#heardToMs = askedAtMs - READ_MS;
+  }
+
+  /** Whether the witnesses knew that one of the lost writes was on disk. */
+  hasDurable(lost: readonly Write[], recorded: Reached | undefined, bufferMs: number): boolean {
+    const onDisk =
+      recorded && (bufferMs === 0 ? recorded : { ...recorded, branches: recorded.durable ?? [] });
+    return lost.some((write) => write.atMs + bufferMs < this.#heardToMs || isRecorded(write, onDisk));
   }
 
   /** The size of those lost writes that are outside the window. */

@@ -165,6 +165,8 @@ class DataCheck {
     const bytes = this.#window.bytesOutside(lost, this.#group.reached);
     if (bytes > this.#lossBytes)
       this.#fail("NeverGoesBack", `${site} resumes without ${bytes} bytes that the witnesses knew of`);
+    if (this.#window.hasDurable(lost, this.#group.reached, database.bufferMs))
+      this.#fail("ResumesOnlyAfterCrash", `${site} resumes without writes that no crash could have taken`);
     this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
   }
 

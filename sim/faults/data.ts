@@ -16,6 +16,10 @@ function jobsAt({ hosts }: FaultContext, site: string): DatabaseJobs {
   return jobs;
 }
 
+function isManaged({ leftMs, startsWritable }: Database): boolean {
+  return leftMs < Number.POSITIVE_INFINITY && !startsWritable;
+}
+
 /** Takes a snapshot, and returns the function that puts it back. That leaves the server stopped. */
 export function backUp(host: Host, database: Database, isWholeHost: boolean): () => void {
   const { upstream, waitsFor, holdsCommits, awaitsStandby, isHalfBuilt, diverged } = database;
@@ -40,6 +44,7 @@ export const DATA: Family<Extract<FaultKind, `data_${string}` | "reboot">> = {
     draw: (dice, { sites }) => ({ site: dice.pick(sites), isRestarted: dice.chance(0.5) }),
     begin: (context, { site, isRestarted }) => {
       const { database } = jobsAt(context, site);
+      if (database.bufferMs > 0 && isManaged(database)) database.loseBuffer();
       database.crash(isRestarted);
       return () => (isRestarted ? database.start() : undefined);
     },
@@ -92,12 +97,12 @@ export const DATA: Family<Extract<FaultKind, `data_${string}` | "reboot">> = {
       const jobs = jobsAt(context, site);
       const { database } = jobs;
       const host = context.hosts.all.find(({ databases }) => databases.get(GROUP) === jobs);
-      const isManaged = (): boolean => database.leftMs < Number.POSITIVE_INFINITY && !database.startsWritable;
-      if (host === undefined || !isManaged() || database.state === "stopped") return undefined;
+      if (host === undefined || !isManaged(database) || database.state === "stopped") return undefined;
       const restore = backUp(host, database, isWholeHost);
       return () => {
         // Nobody swaps a directory in the instant between a check and the promotion.
-        if (!isManaged() || !jobs.isLeader || host.isScrapped || (jobs.isBusy && !isWholeHost)) return;
+        if (!isManaged(database) || !jobs.isLeader || host.isScrapped || (jobs.isBusy && !isWholeHost))
+          return;
         const end = database.state === "primary" ? database.log.at(-1) : undefined;
         restore();
         if (isOutgrown && end !== undefined && end.timeline === database.log.at(-1)?.timeline)

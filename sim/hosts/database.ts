@@ -9,7 +9,13 @@ import {
   type Diverged,
   type Follower,
 } from "../../src/core/model/database/data.js";
-import { BRANCHES_MAX, type Branch, withFingerprint } from "../../src/core/model/database/history.js";
+import {
+  BRANCHES_MAX,
+  type Branch,
+  type DataHistory,
+  newestOf,
+  withFingerprint,
+} from "../../src/core/model/database/history.js";
 import type { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import type { MachineClock } from "../world/clock.js";
@@ -92,6 +98,8 @@ export class Database {
   /** When the promotion that is under way takes effect, whatever becomes of its job. */
   promotesAtMs: number | null = null;
   writers: number;
+  /** For how long a write that it has reported may be only in memory; 0: it reports only what is on disk. Unit: ms. */
+  bufferMs = 0;
   /** Counts its stops. */
   stops = 0;
   /** Counts the losses of its directory, and its setbacks. */
@@ -208,7 +216,7 @@ export class Database {
       ...end,
       ...this.#choreFacts,
       role: state,
-      history: { branches: this.branches() },
+      history: this.history(),
     };
     const problem = this.ailments.has("paused") ? { problem: "its replay is paused" } : {};
     if (state === "standby") return { ...facts, ...problem, ...(following && { following }) };
@@ -273,9 +281,28 @@ export class Database {
     return this.machine.peers().filter((one) => one !== this && one.impostor !== null);
   }
 
-  branches(): Branch[] {
+  history(): DataHistory {
+    const durable = this.bufferMs > 0 && { durable: newestOf({ branches: this.branches(this.#lastOnDisk) }) };
+    return { branches: this.branches(), ...durable };
+  }
+
+  get #lastOnDisk(): Write | undefined {
+    const beforeMs = this.machine.agenda.nowMs - this.bufferMs;
+    return this.log.findLast(({ number, atMs }) => number === 0 || atMs <= beforeMs);
+  }
+
+  /** A power cut takes what the primary has only in memory. */
+  loseBuffer(): void {
+    const length = (this.#lastOnDisk?.number ?? -1) + 1;
+    if (this.state !== "primary" || length === this.log.length) return;
+    this.log = this.log.slice(0, length);
+    this.setBack();
+    this.isRestored = true;
+  }
+
+  branches(end = this.log.at(-1)): Branch[] {
     const branches: Branch[] = [];
-    for (let last = this.log.at(-1); last && branches.length < BRANCHES_MAX; last = this.log[last.begin - 1])
+    for (let last = end; last && branches.length < BRANCHES_MAX; last = this.log[last.begin - 1])
       branches.unshift({ id: last.timeline, length: (last.number + 1 - last.begin) * WRITE_BYTES });
     return branches;
   }

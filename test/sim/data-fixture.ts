@@ -13,6 +13,7 @@ export const LOSS = 2000;
 export class DataScene extends Scene {
   constructor(seed: number, dataLoss: number | "none", shape: Partial<ClusterShape> = {}, first?: Edit) {
     super(seed, { dataLoss, tickMs: 50, ...shape }, first);
+    for (const database of this.hosts.databases("shop")) database.bufferMs = shape.dataBufferMs ?? 0;
     probeDatabases(this.world, this.hosts);
   }
 

@@ -156,7 +156,7 @@ for (const how of ["read-only", "writable"])
   scenario(
     `a source that is started ${how} and resumes within \`loss\` is recorded once, whoever restarts`,
     (seed) => {
-      const scene = new DataScene(seed, 1000 * LOSS).settlesAt("a");
+      const scene = new DataScene(seed, 1000 * LOSS, { dataBufferMs: 4000 }).settlesAt("a");
       const untilTold = watchResumes(scene.world, scene.hosts);
       const lines = () => scene.state.history.filter(isResumption).map(({ message }) => message);
       const a = scene.at("a");

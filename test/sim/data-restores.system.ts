@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { backUp } from "../../sim/faults/data.js";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { siteId } from "../../src/core/base/ids.js";
+import { shortfall } from "../../src/core/model/database/history.js";
 import { DataScene, LOSS } from "./data-fixture.js";
 import { LEASE_MS, STRAY_MS, scenario, withLease } from "./failsafe-fixture.js";
 
@@ -321,11 +322,53 @@ scenario("C8: a database whose history is unknown is not promoted", (seed) => {
 });
 
 scenario("C8: a crash that loses less than `loss` needs no person", (seed) => {
-  const scene = new DataScene(seed, LOSS).settlesAt("a");
+  const scene = new DataScene(seed, LOSS, { dataBufferMs: 700 }).settlesAt("a");
   const crash = snapshot(scene, "a", true);
   scene.world.run(700);
   scene.host("b-1").powerOff();
   crash();
+  scene.until("a writes again", () => scene.at("a").mayAcknowledge);
+});
+
+for (const dataBufferMs of [0, 700])
+  scenario(
+    `C8: with a buffer of ${dataBufferMs} ms, a restore within \`loss\` does not pass for a crash`,
+    (seed) => {
+      const scene = new DataScene(seed, 1000 * LOSS, { dataBufferMs }).settlesAt("a");
+      scene.host("b-1").powerOff();
+      const restore = snapshot(scene, "a", true);
+      scene.world.run(3000);
+      restore();
+      staysReadOnly(scene, /more than a crash can lose.*--accept-restore/);
+      scene.insist(ACCEPT);
+      scene.writesAt("a");
+    },
+  );
+
+scenario("C8: the log remembers what was on disk, also of the last writes before a quiet time", (seed) => {
+  const scene = new DataScene(seed, 1000 * LOSS, { dataBufferMs: 5000 }).settlesAt("a");
+  scene.at("a").ailments.add("idle");
+  scene.world.run(6000);
+  const restore = snapshot(scene, "a", true);
+  scene.world.run(60_000);
+  scene.at("a").ailments.delete("idle");
+  scene.world.run(500);
+  scene.at("a").ailments.add("idle");
+  scene.world.run(65_000);
+  forgetAll(scene);
+  restore();
+  staysReadOnly(scene, /more than a crash can lose/);
+});
+
+scenario("C8: after a power cut everywhere, a source that has lost its buffer resumes by itself", (seed) => {
+  const scene = new DataScene(seed, 1000 * LOSS, { dataBufferMs: 1000 }).settlesAt("a");
+  const { reached } = scene.group() ?? {};
+  scene.world.runUntil(() => scene.group()?.reached?.atMs !== reached?.atMs, 70_000);
+  scene.at("a").loseBuffer();
+  assert.ok(shortfall(scene.at("a").branches(), scene.group()?.reached?.branches ?? []) > 0);
+  forgetAll(scene);
+  scene.host("a-1").start();
+  scene.at("a").start();
   scene.until("a writes again", () => scene.at("a").mayAcknowledge);
 });
 

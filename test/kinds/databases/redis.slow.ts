@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Diverged } from "../../../src/core/model/database/data.js";
+import { shortfall } from "../../../src/core/model/database/history.js";
 import { open, PASSWORD } from "../../e2e/harness/data/redis-client.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
@@ -27,6 +28,22 @@ async function isTurnedAway({ config }: Site): Promise<void> {
 }
 
 const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
+  "writes count as on disk only after their fsync, so a power cut differs from a restore": async (a) => {
+    const onDisk = async () => (await a.database.read()).history?.durable ?? assert.fail();
+    await a.backUp();
+    await a.call(...times(100, "INCR n"));
+    const early = await a.marked();
+    await until("the writes are on disk", async () => shortfall(await onDisk(), early) === 0);
+    // Stands in for the disk at a power cut: it has what was synced, and none of the next writes.
+    await a.shell('cp -a "$0" "$0.cut"');
+    await a.call(...times(100, "INCR n"));
+    const [late, durable] = [await a.marked(), await onDisk()];
+    await a.restore();
+    assert.ok((await a.lacks(durable)) > 0, "the restore passes for a crash");
+    await a.shell('rm -rf "$0.backup"; mv "$0.cut" "$0.backup"');
+    await a.restore();
+    assert.deepEqual([await a.lacks(late), await a.lacks(durable)], [100 * INCR_BYTES, 0]);
+  },
   "adoption and planned moves need no full sync, and keep the user's settings": async (a, b) => {
     assert.deepEqual([await a.database.check(false), await b.database.check(false)], [[], []]);
     await b.call("CONFIG SET min-replicas-to-write 1");

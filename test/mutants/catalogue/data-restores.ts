@@ -230,4 +230,18 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "host that is slow",
     agent("database/downtime", "!this.#staysReadOnly && ", ""),
   ),
+  bug(
+    "Z126",
+    "C8: a restore within `loss` passes for a crash",
+    "S12 ResumesOnlyAfterCrash",
+    "does not pass for a crash",
+    agent("database/promotion-check", "isElected ? [] : durable", "[]"),
+  ),
+  bug(
+    "Z127",
+    "C8: a record is not renewed when its last writes reach the disk",
+    "S12 ResumesOnlyAfterCrash",
+    "remembers what was on disk",
+    witness("leases/data-records", "hasReachedDisk(reached, durable, moment.nowMs)", "false"),
+  ),
 ];

@@ -91,6 +91,7 @@ const dataReply = fc.record(
     reading,
     expected: fc.record({
       reached: branches,
+      durable: fc.tuple(fc.record({ id: text, length: count })),
       lossBytes: count,
       elsewhere: branches,
       confirmed: followers,

@@ -389,7 +389,10 @@ export class Database {
     const source = this.#data?.source;
     // An older copy must not publish a reading: that would replace the one which proves that it is older.
     if (source?.site !== this.#self.site || !this.#check.onPrimary(this.#known)) return;
-    const history = facts.history && { branches: newestOf(facts.history) };
+    // A driver that has just started does not know yet what is on disk.
+    const durable =
+      facts.history?.durable?.length === 0 ? this.reading(monoMs)?.durable : facts.history?.durable;
+    const history = facts.history && { branches: newestOf(facts.history), ...(durable && { durable }) };
     const stamp = { epoch: source.epoch, incarnation: this.#self.incarnation, seq: ++this.#readings };
     this.hear(
       { ...stamp, ...history, timeline, position, followers: this.#followers.confirmed, ageMs, unreadMs: 0 },

@@ -9,7 +9,7 @@ import { type Epoch, epoch, type SiteId } from "../../base/ids.js";
 import { type DataReply, NOTHING_EXPECTED, type SourceReading } from "../../model/database/data.js";
 import { type Branch, longest } from "../../model/database/history.js";
 import { branches } from "../../model/log/command-shape.js";
-import { count, shape } from "../../model/log/shape.js";
+import { count, optional, shape } from "../../model/log/shape.js";
 import type { SavedReply } from "../handover-state.js";
 
 /** The end of a leaving primary's lease. It is finite, because an infinite deadline means that there is none. */
@@ -20,6 +20,7 @@ export interface LeaveBaseline {
   /** The epoch of the `DataSource`. */
   readonly epoch: Epoch;
   readonly reached: readonly Branch[];
+  readonly durable?: readonly Branch[];
   readonly lossBytes: number;
 }
 
@@ -31,7 +32,12 @@ export interface LeaveProgress {
   isReleased: boolean;
 }
 
-const baselineShape = shape<LeaveBaseline>({ epoch: count, reached: branches, lossBytes: count });
+const baselineShape = shape<LeaveBaseline>({
+  epoch: count,
+  reached: branches,
+  durable: optional(branches),
+  lossBytes: count,
+});
 
 export function isLeaveBaseline(value: unknown): value is LeaveBaseline {
   return baselineShape(value, "baseline") === null;
@@ -43,18 +49,24 @@ export function baselineOf(
   last: SourceReading | undefined,
 ): LeaveBaseline | undefined {
   if (data?.source === undefined) return undefined;
-  const { reached, lossBytes } = data.expected ?? NOTHING_EXPECTED;
-  return { epoch: data.source.epoch, reached: longest(reached, last?.branches ?? []), lossBytes };
+  const { reached, durable: known = [], lossBytes } = data.expected ?? NOTHING_EXPECTED;
+  const durable = longest(known, last?.durable ?? []);
+  return {
+    epoch: data.source.epoch,
+    reached: longest(reached, last?.branches ?? []),
+    ...(durable.length > 0 && { durable }),
+    lossBytes,
+  };
 }
 
 /** What a leader would say of a source with this baseline. */
-export function dataOf(site: SiteId, { epoch, reached, lossBytes }: LeaveBaseline): DataReply {
+export function dataOf(site: SiteId, { epoch, reached, durable, lossBytes }: LeaveBaseline): DataReply {
   return {
     isSynchronous: false,
     isLeaving: false,
     isOnHold: false,
     source: { site, epoch, synced: [], token: 0 },
-    expected: { ...NOTHING_EXPECTED, reached, lossBytes },
+    expected: { ...NOTHING_EXPECTED, reached, ...(durable && { durable }), lossBytes },
   };
 }
 
@@ -75,8 +87,7 @@ function merged(known: DataReply, heard: DataReply): DataReply {
   const newer = (heard.source?.epoch ?? 0) - (known.source?.epoch ?? 0);
   if (newer !== 0) return newer > 0 ? heard : known;
   const expected = heard.expected ?? NOTHING_EXPECTED;
-  return {
-    ...heard,
-    expected: { ...expected, reached: longest(known.expected?.reached ?? [], expected.reached) },
-  };
+  const reached = longest(known.expected?.reached ?? [], expected.reached);
+  const durable = longest(known.expected?.durable ?? [], expected.durable ?? []);
+  return { ...heard, expected: { ...expected, reached, durable } };
 }

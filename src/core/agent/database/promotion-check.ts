@@ -7,7 +7,7 @@
  *
  * 1. `passes` accepts any reading that lacks nothing, unless fingerprints have to be compared. It fails none.
  * 2. Otherwise an `inspect` or `start` job takes a fresh reading, and `evaluate` decides. Only here may a source lack
- *    up to `data.loss`. For a standby, see `isShortOf` in confirmations.ts.
+ *    what a crash can take, up to `data.loss`. For a standby, see `isShortOf` in confirmations.ts.
  */
 import type { SiteId } from "../../base/ids.js";
 import {
@@ -44,6 +44,8 @@ export class PromotionCheck {
   #wasDown: boolean;
   /** This process has read the database as the source, so it need not wait for the standbys' reports. */
   #hasWatched = false;
+  /** The server has passed as a primary, and no other has led its site since. */
+  #hasLed = false;
   /** The history in the database's last reading since it passed. */
   #branches: readonly Branch[] = [];
   /** The last reading in which the database was not writable. */
@@ -75,6 +77,7 @@ export class PromotionCheck {
 
   onRead(facts: DataFacts): void {
     if (!mayBeWritable(facts)) this.#lastReadOnly = facts;
+    if (facts.member === "spare") this.#hasLed = false;
   }
 
   onReadOnly(): void {
@@ -107,6 +110,7 @@ export class PromotionCheck {
     this.#hasPassed = this.passes(known);
     if (!this.#hasPassed) return false;
     this.#hasWatched = true;
+    this.#hasLed = true;
     if (known.facts.history !== undefined) this.#branches = newestOf(known.facts.history);
     return true;
   }
@@ -166,7 +170,10 @@ export class PromotionCheck {
     }
     // The standbys of a running primary may have overtaken this reading.
     const expected = expectedOf(role === "primary" ? asked : now);
-    this.behind = evaluateHistory(history, expected);
+    // An election within a site is a failover, which may lose up to `data.loss`.
+    const isElected = now.isSuccessor && !this.#hasLed;
+    const durable = history.durable === undefined ? expected.reached : (expected.durable ?? []);
+    this.behind = evaluateHistory(history, { ...expected, durable: isElected ? [] : durable });
     this.#hasPassed = this.behind === undefined;
     this.#missing = this.#hasPassed
       ? missingLog(history.branches, expected.reached, role === "primary")
@@ -210,6 +217,7 @@ function expectedOf({ data, reading, isSuccessor }: Known): Expected {
   return {
     ...expected,
     reached: longest(expected.reached, reading?.branches ?? []),
+    durable: longest(expected.durable ?? [], reading?.durable ?? []),
     elsewhere: isSuccessor ? [] : longest(expected.elsewhere, confirmedByAll(expected, reading)),
   };
 }

@@ -42,6 +42,7 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
     : longest(...others.filter(mayTakeOver).map(received));
   // A server that its site has elected is compared only with `reached`.
   const required = isSourceUnwatched(state) ? [elsewhere] : [];
+  const durable = longest(state.reached?.durable ?? [], reading?.durable ?? []);
   return {
     reached: longest(
       state.reached?.branches ?? [],
@@ -49,6 +50,7 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
       ...others.map(received),
       ...required,
     ),
+    ...(durable.length > 0 && { durable }),
     elsewhere,
     lossBytes: limits.lossBytes ?? 0,
     confirmed: isForced ? [] : others.map((site) => ({ site, position: leastAt(evidence, site) })),

@@ -191,6 +191,8 @@ export interface SourceReading {
   readonly position: number;
   /** The newest branches of the source's history. Absent: it reports none. */
   readonly branches?: readonly Branch[];
+  /** As in `DataHistory`; absent if there is none. */
+  readonly durable?: readonly Branch[];
   /** With `loss: none`, the followers' positions include what impostors have confirmed. */
   readonly followers: readonly Follower[];
   readonly ageMs: number;
@@ -217,6 +219,8 @@ export interface DataSource {
 /** The replicated record of how far the source has got. */
 export interface Reached {
   readonly branches: readonly Branch[];
+  /** As in `SourceReading`. */
+  readonly durable?: readonly Branch[];
   readonly activity: string;
   /** The sites that have ever streamed from this source, with their last recorded positions. */
   readonly followers: readonly Follower[];

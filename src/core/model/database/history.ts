@@ -31,6 +31,11 @@ export interface DataHistory {
   readonly branches: readonly Branch[];
   /** True: lengths are numbers of transactions. Absent: bytes. */
   readonly isCounted?: boolean;
+  /**
+   * For a kind that reports writes before they are on disk: the part of `branches` that a power cut cannot take, or
+   * none if that is not known. Absent: a crash takes nothing that the server has reported.
+   */
+  readonly durable?: readonly Branch[];
   /** Set only by an `inspect` job: the database has a different write where one of the job's fingerprints was taken. */
   readonly isRewritten?: boolean;
 }
@@ -66,8 +71,10 @@ export function longest(...lists: readonly (readonly Branch[])[]): readonly Bran
 
 /** What the source is compared with. */
 export interface HistoryLimits {
-  /** What the source is known to have had. A crash may have taken up to `lossBytes` of that. */
+  /** What the source is known to have had. It may lack up to `lossBytes` of that. */
   readonly reached: readonly Branch[];
+  /** The part of `reached` that no crash can have taken, and that it must have. Absent: none is known. */
+  readonly durable?: readonly Branch[];
   readonly lossBytes: number;
   /** The writes that a move to another site would keep. The source must have them all, whatever `lossBytes` allows. */
   readonly elsewhere: readonly Branch[];
@@ -97,12 +104,15 @@ export function behindAnother(history: DataHistory, later: readonly SiteHistory[
 
 function whyBehind(
   { branches, isCounted, isRewritten }: DataHistory,
-  { reached, lossBytes, elsewhere }: HistoryLimits,
+  { reached, durable = [], lossBytes, elsewhere }: HistoryLimits,
 ): string | null {
   const missing = shortfall(branches, reached);
   if (missing === Number.POSITIVE_INFINITY) return "it is new, or much older than it was";
   if (isCounted === true && missing > 0) return `it lacks up to ${missing} of the transactions that it had`;
   if (missing > lossBytes) return `it lacks ${formatBytes(missing)} of the log that it had`;
   if (isRewritten === true) return "it lacks writes that it had, although its log is long enough";
-  return shortfall(branches, elsewhere) > 0 ? "another site has writes that it lacks" : null;
+  if (shortfall(branches, elsewhere) > 0) return "another site has writes that it lacks";
+  return shortfall(branches, durable) > 0
+    ? `it lacks ${formatBytes(missing)} of the log that it had, more than a crash can lose`
+    : null;
 }

@@ -23,9 +23,9 @@ export class LastReading {
       this.#widen(reading.unreadMs);
     else if (known === undefined || isNewer(reading, known)) {
       // A reading without a history must not erase the last known one.
-      const branches = reading.branches ?? known?.branches;
+      const { branches, durable } = reading.branches === undefined && known !== undefined ? known : reading;
       this.#kept = {
-        reading: { ...reading, ...(branches && { branches }) },
+        reading: { ...reading, ...(branches && { branches }), ...(durable && { durable }) },
         atMonoMs: monoMs - reading.ageMs,
       };
     }

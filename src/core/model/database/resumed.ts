@@ -1,5 +1,5 @@
 /**
- * A source that has resumed without some of its log, because `loss` allows that (docs/internals/protocol.md, C8.3).
+ * A source that has resumed without some of its log, as after a crash (docs/internals/protocol.md, C8.3).
  * Its agent repeats this in every report, so the state remembers it among the findings that have been reported.
  */
 import type { SiteId } from "../../base/ids.js";

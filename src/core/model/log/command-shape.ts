@@ -195,6 +195,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     group: text,
     epoch: count,
     branches,
+    durable: since(16, optional(branches)),
     activity: text,
     followers: list(shape<Follower>({ site: text, position: count })),
   },

@@ -88,6 +88,8 @@ export const OUTAGE_FIRST_VERSION = 15;
 export const PROMPT_SERVED_VERSION = 15;
 /** A move keeps its `outage`, and a group its `formerTtl`. */
 export const OUTAGE_VERSION = 15;
+/** A source's record says what was on disk. */
+export const DURABLE_VERSION = 16;
 
 /** The oldest release that may run beside this one. */
 export const PREVIOUS_RELEASE = { version: "0.5.0", logVersion: 15 } as const;

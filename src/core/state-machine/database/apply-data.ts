@@ -73,12 +73,18 @@ function synced(state: State, stamp: Stamp, group: GroupState, request: CommandO
 }
 
 function reached(state: State, stamp: Stamp, group: GroupState, command: CommandOf<"reached">): Change {
-  const { epoch, branches, activity, followers } = command;
+  const { epoch, branches, durable, activity, followers } = command;
   if (epoch !== group.source?.epoch) return refused("the source has changed");
   const absent = (group.reached?.followers ?? []).filter(
     ({ site }) => !followers.some((one) => one.site === site),
   );
-  const record = { branches, activity, followers: [...followers, ...absent], atMs: stamp.nowMs };
+  const record = {
+    branches,
+    ...(durable && { durable }),
+    activity,
+    followers: [...followers, ...absent],
+    atMs: stamp.nowMs,
+  };
   return withGroup(state, { ...group, reached: record });
 }
 
@@ -122,8 +128,15 @@ function withoutSource({ source: _, reached: _reached, rejoins: _rejoins, ...res
  */
 export function withUnwatchedSource(group: GroupState): GroupState {
   if (group.source === undefined) return group;
-  const { branches = [], followers = [], atMs = 0 } = group.reached ?? {};
-  const reached = { branches, activity: "", followers, atMs, wasRemoved: true } as const;
+  const { branches = [], durable, followers = [], atMs = 0 } = group.reached ?? {};
+  const reached = {
+    branches,
+    ...(durable && { durable }),
+    activity: "",
+    followers,
+    atMs,
+    wasRemoved: true,
+  } as const;
   return { ...group, ...doubtedSource(group), reached };
 }
 

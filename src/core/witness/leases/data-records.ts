@@ -3,9 +3,10 @@ import type { Epoch, SiteId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
 import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/database/data.js";
-import { newestOf, shortfall } from "../../model/database/history.js";
+import { type Branch, newestOf, shortfall } from "../../model/database/history.js";
 import { isReported, isUnreported, replacedIn } from "../../model/database/set-aside.js";
 import { lookup } from "../../model/group.js";
+import { DURABLE_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import { syncRefusal } from "../../state-machine/database/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -149,14 +150,37 @@ export class DataRecords {
     const { epoch, branches, followers } = reading;
     const { role, activity = "" } = this.#data.claimAt(group, source.site)?.facts ?? {};
     const isLive = role === "primary" && reading.ageMs < SETTLE_MS;
-    if (!isDue(reached, reading, isLive ? activity : null, moment.nowMs)) return false;
+    const durable = logVersionOf(state) >= DURABLE_VERSION ? reading.durable : undefined;
+    const isChanged =
+      isDue(reached, reading, isLive ? activity : null, moment.nowMs) ||
+      hasReachedDisk(reached, durable, moment.nowMs);
+    if (!isChanged) return false;
     const due = this.#due.get(group.id) ?? { sinceMonoMs: moment.monoMs, activity };
     this.#due.set(group.id, due);
     if (moment.monoMs - due.sinceMonoMs < SETTLE_MS) return true;
-    const command = { group: group.id, epoch, branches, followers, activity: due.activity };
+    const command = {
+      group: group.id,
+      epoch,
+      branches,
+      ...(durable && { durable }),
+      followers,
+      activity: due.activity,
+    };
     this.#context.propose(key, { kind: "reached", ...command });
     return false;
   }
+}
+
+/** Whether the record is due again, because writes that a crash could have taken at its time are on disk now. */
+function hasReachedDisk(
+  reached: Reached | undefined,
+  durable: readonly Branch[] | undefined,
+  nowMs: number,
+): boolean {
+  if (reached === undefined || durable === undefined || shortfall(durable, reached.branches) > 0)
+    return false;
+  if (reached.durable === undefined) return true;
+  return shortfall(reached.durable, reached.branches) > 0 && nowMs - reached.atMs >= RECORD_EVERY_MS;
 }
 
 /**

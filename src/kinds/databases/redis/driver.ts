@@ -110,7 +110,7 @@ export class Redis extends Driver implements Database {
     }
     if (info.isLoading) return silent(info.isPrimary ? "unknown" : "stopped", "it is loading its data");
     const marker = this.#heartbeat.last(info) ?? (await readMarker(session));
-    const history = historyOf(marker);
+    const history = historyOf(marker, this.#heartbeat.onDisk(info));
     const needsUpkeep =
       (this.#sealFor(info) !== null && (seal?.isIntact === false || settings[READ_ONLY] !== "yes")) ||
       (aof === "damaged" && this.#mayRewrite(info));

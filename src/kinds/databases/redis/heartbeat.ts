@@ -17,6 +17,8 @@ import {
 const EVERY_MS = 1000;
 /** A server that is merely under load answers sooner. */
 const ANSWER_MS = 4000;
+/** With `appendfsync everysec`, a write's fsync begins within a second, and the server looks ten times in it. */
+const FSYNC_BEGINS_MS = 1500;
 const NO_ANSWER = "a test write gets no answer";
 const PING_BYTES = "*1\r\n$4\r\nping\r\n".length;
 
@@ -28,6 +30,20 @@ interface Progress {
   /** The length of the branch at the time of `measured`. */
   length: number;
   measured: Info;
+  /** The last marker that a power cut cannot take. */
+  onDisk: Marker | null;
+  /** The markers since, each with the time when the disk was first seen idle after it. */
+  readonly buffered: { readonly marker: Marker; readonly atMs: number }[];
+}
+
+/** Whether the server is neither syncing nor rewriting its append-only file, and can write to it. */
+function isDiskIdle({ fields }: Info): boolean {
+  const {
+    aof_pending_bio_fsync: pending,
+    aof_rewrite_in_progress: rewrites,
+    aof_last_write_status: status,
+  } = fields;
+  return pending === "0" && rewrites === "0" && status === "ok";
 }
 
 /** What was written between two readings of one process, with no marker between them. */
@@ -55,7 +71,7 @@ export class Heartbeat {
 
   begin(stored: Marker, length: number, measured: Info): void {
     this.end();
-    this.#progress = { stored, beat: stored.beat, length, measured };
+    this.#progress = { stored, beat: stored.beat, length, measured, onDisk: null, buffered: [] };
     this.#timer = setInterval(() => this.#beat(), EVERY_MS).unref();
   }
 
@@ -102,6 +118,22 @@ export class Heartbeat {
   /** The last marker, if `info` is from the promoted primary. After FUNCTION FLUSH, the server itself has none. */
   last(info: Info): Marker | undefined {
     return info.isPrimary && !this.isReplaced(info) ? this.#progress?.stored : undefined;
+  }
+
+  /**
+   * The last marker that is on disk; null if none is known to be. The server does not say, but a marker is there once
+   * the disk has been seen idle after it, and again after its fsync must have begun.
+   */
+  onDisk(info: Info): Marker | null {
+    const progress = this.#progress;
+    if (progress === null || this.last(info) === undefined) return null;
+    if (!isDiskIdle(info)) return progress.onDisk;
+    const nowMs = performance.now();
+    const { buffered, stored } = progress;
+    if (buffered.at(-1)?.marker !== stored) buffered.push({ marker: stored, atMs: nowMs });
+    const synced = buffered.findLastIndex(({ atMs }) => nowMs - atMs >= FSYNC_BEGINS_MS);
+    progress.onDisk = buffered.splice(0, synced + 1).at(-1)?.marker ?? progress.onDisk;
+    return progress.onDisk;
   }
 
   /** Writes markers one at a time, or one would count the other as a client's write. */

@@ -3,7 +3,7 @@
  * function library: replicated and persisted in order with the writes, but no key, so FLUSHALL and eviction spare it.
  */
 import { randomBytes } from "node:crypto";
-import type { DataHistory } from "../../../core/model/database/history.js";
+import { type Branch, type DataHistory, newestOf } from "../../../core/model/database/history.js";
 import type { Command, Info, Session } from "./session.js";
 
 /** A place in history: so many transactions after a marker. A fork also has the length of its branch. */
@@ -78,10 +78,14 @@ export function commonPoint(ours: Marker, theirs: Marker): Point | null {
 }
 
 /** The history leaves out the writes after the marker, which a restarted server could not always measure. */
-export function historyOf(marker: Marker | null): DataHistory {
-  if (marker === null) return { branches: [] };
+export function historyOf(marker: Marker | null, onDisk: Marker | null = null): DataHistory {
+  return { branches: branchesOf(marker), durable: newestOf({ branches: branchesOf(onDisk) }) };
+}
+
+function branchesOf(marker: Marker | null): Branch[] {
+  if (marker === null) return [];
   const earlier = marker.forks.map(([id, , , length = 0]) => ({ id, length })).reverse();
-  return { branches: [...earlier, { id: marker.branch, length: marker.length ?? 0 }] };
+  return [...earlier, { id: marker.branch, length: marker.length ?? 0 }];
 }
 
 /** A database that a client has flushed still has its marker. */

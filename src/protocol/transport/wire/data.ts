@@ -55,7 +55,10 @@ const branches = list(
   message<Branch>({ id: text, length: count, fingerprint: optional(text) }),
   BRANCHES_MAX,
 );
-const history = message<Omit<DataHistory, "isRewritten">>({ branches, isCounted: optional(flag) });
+const history = message<Omit<DataHistory, "isRewritten" | "durable">>({
+  branches,
+  isCounted: optional(flag),
+});
 
 /** Impostors reach the witnesses as faults of the host. */
 const facts = message<Omit<DataClaim["facts"], "impostors">>({
@@ -90,6 +93,7 @@ export const sourceReading: MessageCodec<SourceReading> = message<SourceReading>
   timeline: text,
   position: count,
   branches: missingIfEmpty(branches),
+  durable: missingIfEmpty(branches),
   followers,
   ageMs: elapsed,
   unreadMs: elapsed,
@@ -132,6 +136,7 @@ export const dataReply: MessageCodec<DataReply> = message<DataReply>({
   expected: optional(
     message<Expected>({
       reached: branches,
+      durable: missingIfEmpty(branches),
       lossBytes: count,
       elsewhere: branches,
       doubt: optional(text),

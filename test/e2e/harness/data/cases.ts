@@ -141,7 +141,7 @@ const ASYNC_CASES: readonly Case[] = [
     "frozen-in-resumption-before-mark": frozenInResumption("mark"),
     "frozen-in-resumption-before-open": frozenInResumption("open"),
     "standby-within-loss": standbys.withinLoss,
-    "restored-within-loss": restores.withinLoss,
+    "restored-within-loss": restores.directoryWithStandbyAway("within loss"),
     "standby-beyond-loss": standbys.beyondLoss,
     "standby-not-streaming": standbys.notStreaming,
     "standby-paused": standbys.impaired("paused", /paused/),
@@ -160,7 +160,7 @@ const ASYNC_CASES: readonly Case[] = [
 const RESTORES: Record<string, Act> = {
   "directory-standby-well": restores.standbyWell("directory"),
   "directory-standby-refusing": restores.standbyRefusing("directory"),
-  "directory-standby-away": restores.directoryWithStandbyAway,
+  "directory-standby-away": restores.directoryWithStandbyAway("beyond loss"),
   "host-standby-well": restores.standbyWell("host"),
   "host-standby-refusing": restores.standbyRefusing("host"),
   "host-standby-away": restores.hostWithStandbyAway("running"),

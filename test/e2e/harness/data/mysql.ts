@@ -156,7 +156,6 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
     client: new URL("./mysql-client.js", import.meta.url).href,
     promotion: { mark: /"role":"held"/, open: /SET GLOBAL read_only = OFF/ },
     whyAsynchronous: "semi-synchronous replication cannot wait for a given site",
-    inapplicable: { "async/restored-within-loss": "a source that lacks any transaction stays read-only" },
     server: (place) => new Mysql(name, place),
   };
 }

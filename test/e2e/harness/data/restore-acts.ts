@@ -18,6 +18,8 @@ import { assertLogRests } from "./witness-acts.js";
 
 /** By then the leader has recorded the last position of a primary that has stopped. */
 const LAST_RECORD_MS = 6000;
+/** By then every kind of database is known to have a write on disk. */
+const ON_DISK_MS = 4000;
 
 type Age = "within loss" | "beyond loss";
 
@@ -154,52 +156,26 @@ export function standbyRefusing(extent: Extent): Act {
 }
 
 /** The standby never gets the later rows. The primary resumes by itself once it has its newer directory again. */
-export const directoryWithStandbyAway: Act = async (scene, { primary, standby }) => {
-  await powerOff(scene, standby);
-  await scene.writers.served(primary);
-  const restore = await Restore.prepare(scene, primary, "directory");
-  await restore.stop();
-  const undo = await snapshot(scene, primary, "directory");
-  await restore.start();
-  await resume(scene);
-  await restore.pages();
-  await scene.on.agent(primary).stop();
-  await stopDatabase(scene, primary);
-  await undo();
-  await scene.on.agent(primary).start();
-  await scene.writers.served(primary);
-  await assertServesAll(scene, primary);
-  await boot(scene, standby);
-};
-
-/** No standby has more, so the primary resumes by itself. */
-export const withinLoss: Act = async (scene, { primary, standby }) => {
-  const { writers } = scene;
-  const lines = async (): Promise<string[]> =>
-    (await scene.history(scene.judgedIndex))
-      .map(({ message }) => message)
-      .filter((message) => message.includes("has resumed without"));
-  await powerOff(scene, standby);
-  await writers.served(primary);
-  await stopDatabase(scene, primary);
-  await writers.served(primary);
-  assert.deepEqual(await lines(), [], "an intact database has lost nothing");
-  await scene.order({ kind: "hold", group: GROUP, by: "operator", reason: "restore" });
-  const putBack = await snapshot(scene, primary, "directory");
-  await Promise.all([written(scene, primary, 3 * DISCARD_MAX), sleep(LEASE_MS / 2)]);
-  await stopDatabase(scene, primary);
-  await putBack();
-  startUnderAgent(scene, primary);
-  await writers.served(primary);
-  const lost = await missingAt(scene, primary);
-  assert.ok(lost.length > 0, "the restore undid nothing");
-  writers.acks = writers.acks.filter((ack) => !lost.includes(ack));
-  await scene.see("the history has the loss", async () => (await lines()).length > 0);
-  await resume(scene);
-  await boot(scene, standby);
-  assert.equal(await scene.settle(), primary);
-  assert.equal((await lines()).length, 1);
-};
+export function directoryWithStandbyAway(age: Age): Act {
+  return async (scene, { primary, standby }) => {
+    await powerOff(scene, standby);
+    await scene.writers.served(primary);
+    const restore = await Restore.prepare(scene, primary, "directory", age);
+    await sleep(ON_DISK_MS);
+    await restore.stop();
+    const undo = await snapshot(scene, primary, "directory");
+    await restore.start();
+    await resume(scene);
+    await restore.pages();
+    await scene.on.agent(primary).stop();
+    await stopDatabase(scene, primary);
+    await undo();
+    await scene.on.agent(primary).start();
+    await scene.writers.served(primary);
+    await assertServesAll(scene, primary);
+    await boot(scene, standby);
+  };
+}
 
 /** Both hosts lose their memory, so only the third witness knows of the later rows, or else only the log. */
 export function hostWithStandbyAway(witnesses: "running" | "restarted"): Act {
