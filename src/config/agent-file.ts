@@ -288,7 +288,7 @@ const groupSchema = z.strictObject({
   ),
   intended: optional(
     oneOrMore(text("a difference as `status` quotes it")),
-    "Differences from the primary that you intend, as `status` quotes them: a login that this host's database refuses, or a port at which it would not listen. Each is then a caution, and the group can be [ready](reference/readiness.md). The word `wildcard` accepts a database that [listens at every address](reference/databases.md#a-wildcard-from-040-or-050).",
+    "Differences between the sites that you intend, as `status` quotes them: unlogged tables that a move may empty, a login that this host's database refuses, or a port at which it would not listen. Each is then a caution, and the group can be [ready](reference/readiness.md). The word `wildcard` accepts a database that [listens at every address](reference/databases.md#a-wildcard-from-040-or-050).",
   ),
   watch: optional(
     oneOrMore(watchSchema),

@@ -378,9 +378,8 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
     await a.run(`grep -x '# disabled by Pointsman: work_men = 8MB' ${CONF}; sed -i /work_men/d ${CONF}`);
     await standby.run("systemctl start postgresql@15-main");
   });
-  await act(t, "with a restore_command, it keeps its unlogged tables", async () => {
+  await act(t, "without a hold, it keeps its unlogged tables", async () => {
     await operator.sql("a", "create unlogged table cache as select 1");
-    await operator.sql("a", "alter system set restore_command = 'false'");
     // A reloaded agent first makes sure that the server is writable, which must not cancel the restart below.
     await a.run("systemctl reload pointsman-agent");
     await until("the agent has seen it", async () =>

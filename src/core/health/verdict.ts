@@ -29,7 +29,13 @@ import { lookup } from "../model/group.js";
 import type { Observation, Opinion, OwnProbe, SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { isServiceExpected, probedUnder } from "../model/primary-checks.js";
 import type { GroupState, State } from "../model/state.js";
-import { currentFaults, type Fault, stopsFailover, stopsPlanned } from "../model/status/readiness.js";
+import {
+  currentFaults,
+  type Fault,
+  MOVE_EMPTIES,
+  stopsFailover,
+  stopsPlanned,
+} from "../model/status/readiness.js";
 import { UNSYNCED_TEXT } from "./database/fitness.js";
 
 type Records = State["witnesses"];
@@ -234,7 +240,7 @@ function faultsAt(
   group: GroupConfig,
   site: SiteId,
   reports: readonly (readonly Fault[])[],
-): Pick<SiteVerdict, "fault" | "plannedFault"> {
+): Pick<SiteVerdict, "fault" | "plannedFault" | "emptied"> {
   const isForAll = ({ stops }: Fault): boolean => stops === "any_witness";
   const own = reports.flat().find((one) => one.site === site && isForAll(one) && stopsFailover(group, one));
   const met = reports.map((faults) =>
@@ -242,7 +248,12 @@ function faultsAt(
   );
   const planned =
     met.flat().find(isForAll) ?? (met.every((faults) => faults.length > 0) ? met[0]?.[0] : undefined);
-  return { ...(own && { fault: own.message }), ...(planned && { plannedFault: planned.message }) };
+  const emptied = reports.flat().find((one) => one.code === MOVE_EMPTIES && one.site === site)?.message;
+  return {
+    ...(own && { fault: own.message }),
+    ...(planned && { plannedFault: planned.message }),
+    ...(emptied && { emptied }),
+  };
 }
 
 function sinceOf(targets: readonly TargetVerdict[]): number[] {

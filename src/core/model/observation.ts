@@ -180,6 +180,8 @@ export interface SiteVerdict {
   readonly fault?: string;
   /** The same for a planned move, whoever leads it. It also counts faults that concern every site. */
   readonly plannedFault?: string;
+  /** What a move away from this site would empty, with the remedy; absent: nothing. */
+  readonly emptied?: string;
 }
 
 /** The cluster time of a down site's first failure at the answering witness; null if that is not known. */

@@ -90,6 +90,15 @@ export function whyUnfit(input: PolicyInput, site: SiteId): string | null {
   return failed.length === 0 ? null : `fails its checks for promotion (${targetsBecause(failed)})`;
 }
 
+/** Why a planned move would lose data that the primary keeps by staying, with the remedy; null if it would not. */
+export function whyMoveEmpties(input: PolicyInput): string | null {
+  const found = (input.merged ?? [input]).flatMap((one) => {
+    const { site } = one.state.ticket;
+    return site === null || site !== one.state.source?.site ? [] : (verdictOn(one, site).emptied ?? []);
+  });
+  return found[0] ?? null;
+}
+
 /** The stage of a shutdown that takes `site` down, for the group or for one that is merged into it. */
 export function shutdownOfSite(input: PolicyInput, site: SiteId): ShutdownStage | undefined {
   const stages = (input.merged ?? [input]).map((one) => {

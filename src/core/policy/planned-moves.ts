@@ -3,7 +3,14 @@
 import type { SiteId } from "../base/ids.js";
 import type { Wanted } from "./approval.js";
 import { moveBeforeShutdown } from "./before-shutdown.js";
-import { type PolicyInput, shutdownOfSite, verdictOn, whyNotCandidate, whyUnrepaired } from "./candidates.js";
+import {
+  type PolicyInput,
+  shutdownOfSite,
+  verdictOn,
+  whyMoveEmpties,
+  whyNotCandidate,
+  whyUnrepaired,
+} from "./candidates.js";
 import { stay, switchTo } from "./decisions.js";
 import { whyDegraded, whyNotHealthy } from "./degraded.js";
 import { duration } from "./evidence-text.js";
@@ -69,7 +76,7 @@ function whyNoFailback(input: PolicyInput, site: SiteId, primary: SiteId, upForM
  */
 function whyNoPlannedMove(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   const { group, state, nowMs } = input;
-  const obstacle = verdictOn(input, site).plannedFault ?? whyFenceWaits(input);
+  const obstacle = verdictOn(input, site).plannedFault ?? whyFenceWaits(input) ?? whyMoveEmpties(input);
   const pauseMs =
     state.plan?.kind === "rollback" ? (state.plan.endedAtMs ?? 0) + group.holdDownMs - nowMs : 0;
   return (

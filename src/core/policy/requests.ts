@@ -9,7 +9,15 @@ import { targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/database/data.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import { validateApproval } from "./approval.js";
-import { type PolicyInput, verdictOn, whyAhead, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
+import {
+  type PolicyInput,
+  verdictOn,
+  whyAhead,
+  whyMoveEmpties,
+  whyNotUp,
+  whyUnable,
+  whyUnfit,
+} from "./candidates.js";
 import { wantedOf } from "./decide.js";
 import { allEvidence } from "./decisions.js";
 import { names } from "./evidence-text.js";
@@ -129,6 +137,9 @@ export function validateOwnSwitchover(
       "despite_checks",
       `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`,
     );
+  const emptied = isServing && !despiteChecks ? whyMoveEmpties(input) : null;
+  if (emptied !== null)
+    return refuse("not_eligible", "despite_checks", `${emptied}; or add --despite-checks to empty them now`);
   // The ticket exempts its site from the witnesses' checks, but not from that of its own agent.
   const isUnpromoted = ticket.site === to && (state.source?.site ?? to) !== to;
   const forced = despiteChecks && isUnpromoted ? "has failed its promotion" : null;

@@ -289,7 +289,7 @@ const targetVerdict = message<TargetVerdict>({
   answer: optional(string),
 });
 
-const siteVerdict = message<Omit<SiteVerdict, "plannedFault">>({
+const siteVerdict = message<Omit<SiteVerdict, "plannedFault" | "emptied">>({
   site,
   verdict: opinion,
   sinceMs: nullable(millis),

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../support/until.js";
 import { asPostgres, exec, type Site } from "./postgresql.fixture.js";
-import { alone, faultsOf, paired, RELOAD, RESUME } from "./postgresql-plays.fixture.js";
+import { alone, faultsOf, paired, RESUME } from "./postgresql-plays.fixture.js";
 
 const COUNTS = "SELECT (SELECT count(*) FROM near), (SELECT count(*) FROM far)";
 const FILL = `TRUNCATE near, far; INSERT INTO near (p) SELECT point(n, n) FROM generate_series(1, 1000) n;
@@ -23,10 +23,9 @@ alone("unlogged tables come through a restart whole, or else empty", async ({ a 
     "CREATE UNLOGGED TABLE near (id serial PRIMARY KEY, p point); CREATE INDEX ON near USING gist (p)",
     "CREATE UNLOGGED TABLE far (body text) TABLESPACE space",
   );
-  assert.match(await faultsOf(a), /^(?=.{1,400}$).*A clean restart empties them too/m);
-  await a.sql("ALTER SYSTEM SET restore_command = 'false'", RELOAD);
   await a.lead();
-  assert.match(await faultsOf(a), /not by a clean restart/);
+  assert.match(await faultsOf(a), /^(?=.{1,400}$)a move would empty `unlogged tables in postgres`/m);
+  assert.doesNotMatch(await faultsOf(a), /restore_command/);
   const play = (name: string, counts: string, then: () => Promise<unknown>): Promise<void> =>
     t.test(name, async () => {
       await a.sql(FILL);
@@ -85,14 +84,37 @@ alone(
   },
 );
 
+alone(
+  "a server gets a restore_command for its first unlogged table, and it aborts a restore",
+  async ({ a }) => {
+    await a.lead();
+    assert.equal(await a.sql("SHOW restore_command"), "");
+    await a.sql("CREATE UNLOGGED TABLE u AS SELECT 1");
+    await until("upkeep is due", async () => (await a.database.read()).needsUpkeep);
+    await a.must({ kind: "upkeep" });
+    await a.pgCtl("restart");
+    await a.must(RESUME);
+    assert.equal(await a.sql("SELECT count(*) FROM u"), "1");
+    await a.pgCtl("stop");
+    await asPostgres("touch", `${a.data}/recovery.signal`);
+    await a.pgCtl("start").catch(() => {});
+    await until("the restore fails, and says why", () =>
+      /^delete the restore_command that Pointsman left.*FATAL/ms.test(
+        readFileSync(`${a.data}/server.log`, "utf8"),
+      ),
+    );
+  },
+);
+
 paired("saved unlogged tables do not outlast another site's turn", async ({ a, b }) => {
-  await a.sql("CREATE UNLOGGED TABLE u AS SELECT 1", "ALTER SYSTEM SET restore_command = 'false'");
+  await a.sql("CREATE UNLOGGED TABLE u AS SELECT 1");
   await a.must(RESUME);
   await a.pgCtl("restart");
   assert.notEqual(await saved(a), "");
   await b.lead();
   await a.join(b);
   assert.equal(await saved(a), "");
+  assert.equal(await a.sql("SHOW restore_command"), "");
   await a.lead();
   assert.equal(await a.sql("SELECT count(*) FROM u"), "0");
 });

@@ -41,12 +41,20 @@ export function isDiskFault({ code }: Fault): boolean {
 /** The code of the caution that a server may not listen at the address that moves, or is not meant to. */
 export const LISTEN_CAUTION = "listen_caution";
 
+/** The code of the caution that a move would empty tables. Only a primary that is going down anyway is left then. */
+export const MOVE_EMPTIES = "move_empties";
+
 /** The code of the caution that a host sends from the virtual address, which ends once its agent takes that over. */
 export const ADDRESS_IS_SOURCE = "address_is_source";
 
 /** Whether an agent's finding may be intended. It then counts as a caution, and gives way to real faults. */
 export function isCaution({ code }: Pick<Fault, "code">): boolean {
-  return code === "database_caution" || code === LISTEN_CAUTION || code === ADDRESS_IS_SOURCE;
+  return (
+    code === "database_caution" ||
+    code === LISTEN_CAUTION ||
+    code === ADDRESS_IS_SOURCE ||
+    code === MOVE_EMPTIES
+  );
 }
 
 /** The code of the fault that a standby's database would refuse a login that the primary admits. */
@@ -67,10 +75,10 @@ export function isUnfenced({ code }: Pick<Fault, "code">): boolean {
   return code === PORT_UNFENCED;
 }
 
-/** Orders faults that stop a switch equally: those that make the group not ready first, and cautions last. */
+/** Orders faults that stop a switch equally: those that make it not ready or stop moves first, cautions last. */
 function byConcern(one: Pick<Fault, "code">, other: Pick<Fault, "code">): number {
   const rank = (fault: Pick<Fault, "code">): number =>
-    refusesClients(fault) || isUnfenced(fault) ? 0 : isCaution(fault) ? 2 : 1;
+    refusesClients(fault) || isUnfenced(fault) || fault.code === MOVE_EMPTIES ? 0 : isCaution(fault) ? 2 : 1;
   return rank(one) - rank(other);
 }
 
@@ -281,6 +289,7 @@ export const READINESS_CODES = {
   not_listening: "a server that runs at the standby would not listen at the address that moves",
   port_unfenced:
     "a service listens on a port that its agent does not fence, so a standby would serve there too",
+  move_empties: "a caution: a move would empty unlogged tables, so planned moves are refused",
   listen_caution:
     "a caution: a server may not listen at the address that moves, but the agent cannot be sure, or its file says that this is intended",
   cold_standby:

@@ -180,7 +180,7 @@ function hasReachedDisk(
   if (reached === undefined || durable === undefined || shortfall(durable, reached.branches) > 0)
     return false;
   if (reached.durable === undefined) return true;
-  return shortfall(reached.durable, reached.branches) > 0 && nowMs - reached.atMs >= RECORD_EVERY_MS;
+  return shortfall(reached.durable, reached.branches) > 0 && nowMs >= reached.atMs + RECORD_EVERY_MS;
 }
 
 /**

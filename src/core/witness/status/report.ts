@@ -51,7 +51,7 @@ function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Pr
   const data = lookup(liveStatus?.data ?? {}, group.id);
   return {
     group: { ...shown, ...(gaps && { gaps: withoutOldGaps(gaps, nowMs) }) },
-    sites: verdicts.map(({ plannedFault: _, ...verdict }) =>
+    sites: verdicts.map(({ plannedFault: _, emptied: _emptied, ...verdict }) =>
       withFailureAges(verdict, liveStatus?.failingForMs),
     ),
     fence: group.fence.kind,

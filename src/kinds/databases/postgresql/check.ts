@@ -20,7 +20,7 @@ import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 import { type Settings, slotOf } from "./settings.js";
 import { checkSlots } from "./slot-check.js";
-import { unloggedCaution } from "./unlogged.js";
+import { unloggedFaults } from "./unlogged.js";
 
 const PROOF_MS = 60_000;
 const SLOW_PROOF_MS = 3000;
@@ -88,8 +88,8 @@ export async function check(
       checkSettings(server, settings, isSynchronous === true, add);
       await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
       await checkSlots(server, sql, settings, add).catch(unchecked("the replication slots"));
-      await unloggedCaution(server, server.isUnderPatroni, settings["restore_command"] !== "").then(
-        (caution) => caution !== null && add(caution, "caution"),
+      await unloggedFaults(server, server.isUnderPatroni, server.place.intended ?? [], sql).then(
+        (found) => faults.push(...found),
         unchecked("unlogged tables"),
       );
     }

@@ -7,11 +7,12 @@
 
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { withDeadline } from "../../../io/deadline.js";
 import { list, nullIfMissing } from "../directory.js";
 import type { Installation } from "./installation.js";
 import { PROMOTING } from "./processes.js";
 import { DISABLED, SETTINGS_FILE, storeSettings } from "./settings.js";
-import { resetUnlogged, SAVE_UNLOGGED } from "./unlogged.js";
+import { databasesWithUnlogged, resetUnlogged, SAVE_UNLOGGED } from "./unlogged.js";
 
 /** Only the user creates this file. While it exists, the recovery settings are deliberate. */
 export const RECOVERY_SIGNAL = "recovery.signal";
@@ -33,12 +34,19 @@ const ASKS_TIMELINE = `grep -q ^${PROMOTING} standby.signal && [ %p = pg_wal/REC
 const GUARD = `[ -e ${NO_ARCHIVE} ] && [ -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && ! { ${ASKS_TIMELINE}; } && ${SAVE_UNLOGGED} && exit 1`;
 /** A standby may fetch segments, but learns of timelines only from its source. A promotion fills standby.signal. */
 const STANDBY_GUARD = `[ -e ${NO_ARCHIVE} ] && [ ! -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && [ %p = pg_wal/RECOVERYHISTORY ] && exit 1`;
+/**
+ * Stands in for a missing restore_command, so that the guard can save unlogged tables. A backup carries it, and there
+ * it overrides postgresql.conf. So it aborts a restore, which would otherwise end early without a word.
+ */
+const STAND_IN = `[ ! -e ${RECOVERY_SIGNAL} ] || { echo "delete the restore_command that Pointsman left in ${SETTINGS_FILE}" >&2; exit 126; }; false`;
 /** The first word says which file the user's command belongs in. */
 const GUARDED = /^: pointsman_(main|auto); .*? && exit 1; (.*)/;
 
 const LINE = /^[ \t]*([\w.]+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|\\.|'')*)'|([^\s#]*))/gm;
 /** PostgreSQL's own limit on nested includes. */
 const DEPTH_MAX = 10;
+
+const LOOK_MS = 300;
 
 /** Which guard goes before the user's restore_command. */
 type Guard = "primary" | "standby" | "none";
@@ -70,7 +78,7 @@ export async function removeTargets(files: Installation): Promise<boolean> {
 
 /** Adds a primary's or a standby's guard, or removes it. Resolves with whether a running server must reload. */
 export async function guardArchive(files: Installation, guard: Guard): Promise<boolean> {
-  const { command, stored, wanted } = await readArchive(files, guard);
+  const { command, stored, wanted } = await readArchive(files, guard, (line) => hasUnlogged(files, line));
   if (guard !== "primary") await resetUnlogged(files, false);
   await files.write(NO_ARCHIVE, guard !== "none" && command !== "" ? "" : null);
   if (wanted !== stored) await storeSettings(files, { restore_command: wanted }, (value) => `'${value}'`);
@@ -78,25 +86,44 @@ export async function guardArchive(files: Installation, guard: Guard): Promise<b
 }
 
 export async function isGuarded(files: Installation, guard: "primary" | "standby"): Promise<boolean> {
-  const { command, stored, wanted } = await readArchive(files, guard);
+  // The stand-in stays until the next promotion, so tables that come and go cause no reloads.
+  const needsStandIn = async (stored: string | null): Promise<boolean> =>
+    hasStandIn(stored) || hasUnlogged(files, stored);
+  const { command, stored, wanted } = await readArchive(files, guard, needsStandIn);
   return stored === wanted && (command === "" || (await files.text(NO_ARCHIVE)) !== null);
 }
 
 /** The user's own restore_command, with the escapes of a configuration file. Empty if there is none. */
 export async function restoreCommand(files: Installation): Promise<string> {
-  return (await readArchive(files, "none")).command;
+  return (await readArchive(files, "none", async () => false)).command;
 }
 
-/** The user's restore_command, and what postgresql.auto.conf has and should have. */
+/** Neither a reading nor a fence may wait for a slow look, or fail with it. Until it succeeds, nothing changes. */
+async function hasUnlogged(files: Installation, stored: string | null): Promise<boolean> {
+  const found = await withDeadline(
+    databasesWithUnlogged(files).catch(() => null),
+    LOOK_MS,
+    null,
+  );
+  return found === null ? hasStandIn(stored) : found.length > 0;
+}
+
+function hasStandIn(stored: string | null): boolean {
+  return stored?.endsWith(STAND_IN) === true;
+}
+
+/** The user's restore_command or its stand-in, and what postgresql.auto.conf has and should have. */
 async function readArchive(
   files: Installation,
   guard: Guard,
+  needsStandIn: (stored: string | null) => Promise<boolean>,
 ): Promise<{ command: string; stored: string | null; wanted: string | null }> {
   const { main, auto } = await readConfiguration(files);
   const stored = auto.get("restore_command")?.value ?? null;
   const [, origin, inner = stored] = GUARDED.exec(stored ?? "") ?? [];
-  const own = origin === "main" ? null : inner;
-  const command = own ?? main.get("restore_command")?.value ?? "";
+  const own = origin === "main" ? null : inner === STAND_IN ? "" : inner;
+  const users = own ?? main.get("restore_command")?.value ?? "";
+  const command = users === "" && guard === "primary" && (await needsStandIn(stored)) ? STAND_IN : users;
   const guarded = `: pointsman_${own === null ? "main" : "auto"}; ${guard === "standby" ? STANDBY_GUARD : GUARD}; ${command}`;
   return { command, stored, wanted: guard !== "none" && command !== "" ? guarded : own };
 }
@@ -119,7 +146,11 @@ export async function recoveryProblems(files: Installation, needsGuard: boolean)
     problems.push(
       "restore_command was set after this server's promotion, so after a crash it could replay another site's log over its last writes: reload the agent",
     );
-  if (needsGuard && origin === "main" && plain(inner) !== plain(main.get("restore_command")?.value))
+  if (
+    needsGuard &&
+    origin === "main" &&
+    plain(inner) !== plain(main.get("restore_command")?.value || STAND_IN)
+  )
     problems.push("restore_command has changed, but the agent's copy of it still applies: reload the agent");
   return problems;
 }

@@ -7,9 +7,15 @@
  *
  * Invariant: the copy of pg_control is made last and goes first, so without it the tables are empty, never partial.
  */
+import { opendir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { type HostFault, MOVE_EMPTIES } from "../../../core/model/status/readiness.js";
 import { exists } from "../../../io/files.js";
+import { listed } from "../differences.js";
+import { list, nullIfMissing } from "../directory.js";
 import type { Installation } from "./installation.js";
 import { FIND_SERVER } from "./processes.js";
+import type { Session } from "./session.js";
 import { CHECKPOINT_BYTES, Log } from "./wal.js";
 
 /** A folder in the data directory, and in each database's, because a link cannot leave its disk. Backups skip it. */
@@ -73,17 +79,73 @@ export async function putUnloggedBack(files: Installation, signal: AbortSignal):
   );
 }
 
-/** Null: no database has an unlogged table or sequence. */
-export async function unloggedCaution(
-  files: Installation,
+/** The ids of the databases that have an unlogged table or sequence. It runs no program, because upkeep asks often. */
+export async function databasesWithUnlogged(files: Installation): Promise<string[]> {
+  const version = `PG_${(await files.text("PG_VERSION"))?.trim()}_`;
+  const parents = [files.path("base")];
+  for (const space of await list(files.path("pg_tblspc"))) {
+    const path = files.path(`pg_tblspc/${space}`);
+    for (const name of await list(path)) if (name.startsWith(version)) parents.push(join(path, name));
+  }
+  const found = new Set<string>();
+  for (const parent of parents)
+    for (const id of await list(parent))
+      if (/^\d+$/.test(id) && (await hasInitFork(join(parent, id)))) found.add(id);
+  return [...found];
+}
+
+/** A directory that takes longer to read is read only a twentieth of the time. */
+const SLOW_LOOK_MS = 100;
+/** By a database's directory: the last look, which holds until the directory changes. */
+const looks = new Map<
+  string,
+  { readonly changedMs: number; readonly found: Promise<boolean>; keptUntilMs: number }
+>();
+
+async function hasInitFork(path: string): Promise<boolean> {
+  const changedMs = (await stat(path).catch(nullIfMissing))?.ctimeMs ?? 0;
+  const [last, beganMs] = [looks.get(path), performance.now()];
+  if (last !== undefined && (last.changedMs === changedMs || beganMs < last.keptUntilMs)) return last.found;
+  const look = { changedMs, found: findInitFork(path), keptUntilMs: 0 };
+  looks.set(path, look);
+  const found = await look.found.catch((error) => {
+    looks.delete(path);
+    throw error;
+  });
+  const tookMs = performance.now() - beganMs;
+  if (tookMs > SLOW_LOOK_MS) look.keptUntilMs = beganMs + 20 * tookMs;
+  return found;
+}
+
+/** Reads in pieces: a database may have a million files, and the agent has a lease to renew. */
+async function findInitFork(path: string): Promise<boolean> {
+  const entries = await opendir(path, { bufferSize: 1024 }).catch(nullIfMissing);
+  for await (const { name } of entries ?? []) if (name.endsWith("_init")) return true;
+  return false;
+}
+
+/** The fault for the databases whose unlogged tables a move would empty. Those under `intended` stop no move. */
+export async function unloggedFaults(
+  server: Installation,
   isPatroni: boolean,
-  hasRestoreCommand: boolean,
-): Promise<string | null> {
-  if ((await files.shell("looking for unlogged tables", ANY)) === "") return null;
-  const emptied = "unlogged tables are emptied by every move, crash or lapsed lease";
-  const remedy = "run `ALTER TABLE ... SET LOGGED` on those whose rows you need";
-  if (isPatroni)
-    return `${emptied}, change of leader, and restart other than \`patronictl restart\`: ${remedy}`;
-  if (hasRestoreCommand) return `${emptied}, though not by a clean restart under a hold: ${remedy}`;
-  return `${emptied}: ${remedy}. A clean restart empties them too, unless the server has a restore_command: without an archive, run \`ALTER SYSTEM SET restore_command = 'false'\` and \`SELECT pg_reload_conf()\``;
+  intended: readonly string[],
+  sql: Session,
+): Promise<HostFault[]> {
+  const ids = await databasesWithUnlogged(server);
+  if (ids.length === 0) return [];
+  const databases = await sql.rows<{ datname: string }>(
+    `datname FROM pg_database WHERE oid IN (${ids.join()}) ORDER BY 1`,
+  );
+  const names = databases.map(({ datname }) => `unlogged tables in ${datname}`);
+  const unlisted = names.filter((name) => !intended.includes(name));
+  const quoted = (some: readonly string[]): string => listed(some.map((name) => `\`${name}\``));
+  if (unlisted.length > 0) {
+    const message = `a move would empty ${quoted(unlisted)}: run \`ALTER TABLE ... SET LOGGED\`, or list that under \`intended\` in the agent's file at every site`;
+    return [{ code: MOVE_EMPTIES, message, blocks: false }];
+  }
+  const causes = isPatroni
+    ? "move, crash, change of leader, and restart other than `patronictl restart`"
+    : "move, crash or lapsed lease";
+  const message = `as intended, ${quoted(names)} are emptied by every ${causes}`;
+  return names.length === 0 ? [] : [{ code: "database_caution", message, blocks: false }];
 }

@@ -9,6 +9,7 @@ import type { Command } from "../../../../src/core/model/log/command.js";
 import {
   type Fault,
   LOGIN_MISSING,
+  MOVE_EMPTIES,
   NOT_LISTENING,
   type Readiness,
   worstFaults,
@@ -209,6 +210,25 @@ test("an automatic failback waits for the site's fault to be repaired", () => {
     JSON.stringify(decide(inputOf(report(log, W, [{ ...NO_INTERFACE, site: A }])))),
     /failback_waits.*no eth1/,
   );
+});
+
+test("a planned move that would empty unlogged tables is refused, but a failover would go ahead", () => {
+  const log = settled({ failback: { kind: "automatic", afterMs: 1000 } });
+  log.must(
+    decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps: ["precheck", "route"] }),
+  );
+  runToEnd(log);
+  log.nowMs += 100_000;
+  const source = { site: B, epoch: epoch(2), synced: [], token: 1 };
+  const input = (): PolicyInput => ({ ...inputOf(log), state: { ...log.group, source } });
+  const empties: Fault = { step: "route", site: A, stops: "nobody", code: MOVE_EMPTIES, message: "carts" };
+  report(log, W, [empties]);
+  assert.deepEqual([decide(input()).kind, validateSwitchover(input(), A).kind], ["switch", "ok"]);
+  report(log, W, [{ ...empties, site: B }]);
+  assert.match(JSON.stringify(decide(input())), /"failback_waits".*carts/);
+  assert.match(JSON.stringify(validateSwitchover(input(), A)), /"refused".*carts; or add --despite-checks/);
+  assert.equal(validateSwitchover(input(), A, true).kind, "ok");
+  assert.equal(said(log).state, "ready");
 });
 
 test("an automatic failback does not begin when it would fail, and is not repeated at once when it has", () => {

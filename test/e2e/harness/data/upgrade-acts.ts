@@ -1,6 +1,7 @@
 /** Restarts under a hold, as for a minor upgrade: who is paged, and what becomes of unlogged tables. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { MOVE_EMPTIES } from "../../../../src/core/model/status/readiness.js";
 import { until } from "../../../support/until.js";
 import { startWebhookReceiver, type WebhookReceiver } from "../listeners.js";
 import type { HostName } from "../tickets/network.js";
@@ -77,11 +78,8 @@ const unloggedTables: Act = async (scene, { primary }) => {
   const server = scene.servers[primary] as Postgresql;
   const isPatroni = scene.kind.name === "patroni";
   await server.sql(FILL);
-  const remedy = isPatroni ? /patronictl restart/ : /SET restore_command/;
-  assert.match(await scene.checkAgents(), remedy);
+  assert.match(await scene.checkAgents(), /a move would empty `unlogged tables in /);
   if (!isPatroni) {
-    await server.sql("ALTER SYSTEM SET restore_command = 'false'");
-    await scene.on.agent(primary).reload();
     await until("the agent has seen it", async () =>
       /pointsman/.test(await server.sql("SHOW restore_command")),
     );
@@ -91,6 +89,10 @@ const unloggedTables: Act = async (scene, { primary }) => {
   await quietly(scene, primary, () => stopFor(scene, primary, 2 * LEASE_MS));
   assert.equal(await server.sql(COUNT), isPatroni ? "0" : "1000");
   await server.sql("DROP TABLE cache");
+  await scene.see(
+    "planned moves are allowed again",
+    (report) => !JSON.stringify(report).includes(MOVE_EMPTIES),
+  );
 };
 
 const stillDown: Act = async (scene, { primary, standby }) => {
