@@ -217,7 +217,7 @@ export const dnsSchema = z.strictObject({
   ),
   whenStale: describe(
     word(["stale", "servfail"]).default("stale"),
-    "`stale` answers with the last known records; `servfail` answers SERVFAIL, so that resolvers ask another server.",
+    "`stale` answers with the last known records, [unless they may be outdated](reference/routes.md#a-witness-without-a-leader); `servfail` always answers SERVFAIL, so that resolvers ask another server.",
   ),
   zones: describe(
     named("zone", zoneSchema, dnsKey),

@@ -101,7 +101,7 @@ async function startNameServer(
   closers: Closer[],
 ): Promise<DnsServer | null> {
   if (self.dns === null) return null;
-  const zones = new ZoneView();
+  const zones = new ZoneView((agent, group) => witness.hearsServing(agent, group, monoMs()));
   const dns = await startDnsServer({
     ...parseAddress(self.dns, "dns"),
     lookup: () => zones.data(witness.state, witness.leaderContactAgeMs(monoMs())),

@@ -7,7 +7,7 @@ import { runSimulation } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";
 
 /** A calm cluster with one agent per site; the first grant is done after about three seconds. */
-function plan(faults: readonly Fault[], more: Partial<Plan["cluster"]>, stormMs: number): Plan {
+export function plan(faults: readonly Fault[], more: Partial<Plan["cluster"]>, stormMs: number): Plan {
   return {
     format: 1,
     seed: 5,

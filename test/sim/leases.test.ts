@@ -5,7 +5,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault } from "../../sim/faults/faults.js";
-import { play } from "./leases-fixture.js";
+import { runSimulation } from "../../sim/run.js";
+import type { World } from "../../sim/world.js";
+import { plan, play } from "./leases-fixture.js";
 
 /** In the configuration that `play` uses. */
 const LEASE_MS = 1000;
@@ -46,4 +48,17 @@ test("a service that fails at a site that can be reached moves without waiting f
   assert.equal(violation, null);
   assert.match(outcomes[0] ?? "", /no longer let traffic in/);
   assert.equal(log.at(-1)?.open, "b");
+});
+
+test("a witness that is cut off with its site hears from the agent there when the lease has ended", () => {
+  const heard: boolean[] = [];
+  const attach = (world: World): void => {
+    const look = (): void => {
+      const { witness } = world.process("w-a");
+      heard.push(witness?.hearsServing("a-1", "shop", witness.context.moment.monoMs) ?? assert.fail());
+    };
+    for (const atMs of [5500, 9000]) world.agenda.in(atMs, look);
+  };
+  assert.equal(runSimulation({ plan: plan([ISOLATED], {}, 20_000) }, { attach }).violation, null);
+  assert.deepEqual(heard, [true, false]);
 });

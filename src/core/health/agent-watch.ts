@@ -202,6 +202,12 @@ export class AgentWatch {
     return this.#heard.get(agent)?.claims.get(group);
   }
 
+  /** Whether the agent has reported within the last lease that its gate for the group is open. */
+  hearsServing(agent: string, group: string, monoMs: number): boolean {
+    const ageMs = monoMs - (this.#heard.get(agent)?.atMonoMs ?? Number.NEGATIVE_INFINITY);
+    return ageMs <= (this.#watched?.terms.leaseMs ?? 0) && this.claimOf(agent, group)?.serving != null;
+  }
+
   /** The checks that would confirm the crashes in that agent's latest report. */
   crashChecksOf(agent: string): readonly TargetKey[] {
     if (this.#heard.get(agent)?.report.groups.some(({ data }) => data?.hasCrashed) !== true) return [];

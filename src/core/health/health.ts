@@ -310,6 +310,10 @@ export class Detector {
     return this.#agents.contacts(nowMs);
   }
 
+  hearsServing(agent: string, group: string, nowMs: number): boolean {
+    return this.#agents.hearsServing(agent, group, nowMs);
+  }
+
   /** What they say about the failsafe, by group. */
   failsafesHeard(nowMs: number): LiveStatus["agents"] {
     return this.#agents.failsafes(nowMs);

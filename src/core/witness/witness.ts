@@ -182,6 +182,10 @@ export class Witness {
     return this.#leaderHeardAtMonoMs === null ? null : Math.max(0, monoMs - this.#leaderHeardAtMonoMs);
   }
 
+  hearsServing(agent: string, group: string, monoMs: number): boolean {
+    return this.#observer.detector.hearsServing(agent, group, monoMs);
+  }
+
   /** The live facts that a report needs besides the state. May be called between steps, once the disk is read. */
   present(): Present {
     const { moment, openWindows } = this.#context;

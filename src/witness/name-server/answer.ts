@@ -31,7 +31,15 @@ import { RCODE, TSIG_ERROR } from "../../io/dns/rcode.js";
 import { CLASS, TYPE } from "../../io/dns/rdata.js";
 import { readTsig, tsigRecord } from "../../io/dns/tsig.js";
 import { QUESTION_ADDITIONALS_MAX, QUESTION_BYTES_MAX } from "../../io/limits/dns.js";
-import { type DataIndex, type DnsZoneData, findZone, indexData, sourceOf, type ZoneIndex } from "./zone.js";
+import {
+  type DataIndex,
+  type DnsZoneData,
+  findZone,
+  indexData,
+  type StaleRule,
+  sourceOf,
+  type ZoneIndex,
+} from "./zone.js";
 
 /** UDP responses stay small enough to avoid fragmentation; clients fetch larger ones over TCP. Unit: bytes. */
 const UDP_PAYLOAD_MAX = 1232;
@@ -49,6 +57,8 @@ export interface DnsReply {
   readonly rcode: number;
   /** The reason for an unintended SERVFAIL: content that cannot be served. */
   readonly problem: string | null;
+  /** The answer may be outdated: send it late, so that resolvers prefer the other witnesses. */
+  readonly isDoubtful?: boolean;
 }
 
 /** An extended error (RFC 8914), visible in `dig`. */
@@ -67,6 +77,8 @@ interface Draft {
   /** The record that says what is wrong with the request's own signature. */
   signature: ResourceRecord | null;
   problem: string | null;
+  /** The canonical names in stale zones from which the answer comes. */
+  staleOwners: string[];
 }
 
 function draft(rcode: number): Draft {
@@ -79,6 +91,7 @@ function draft(rcode: number): Draft {
     extendedError: null,
     signature: null,
     problem: null,
+    staleOwners: [],
   };
 }
 
@@ -103,6 +116,7 @@ function resolve(index: DataIndex, first: ZoneIndex, question: Question): Draft 
   for (let hop = 0; hop <= CNAME_HOPS_MAX; hop++) {
     const source = sourceOf(zone, owner.toLowerCase());
     const sets = source === null ? undefined : zone.sets.get(source);
+    if (source !== null && zone.zone.stale) result.staleOwners.push(source);
     const isChain = question.type !== TYPE.CNAME && question.type !== TYPE.ANY;
     const [cname] = isChain ? (sets?.get(TYPE.CNAME) ?? []) : [];
     if (cname !== undefined) {
@@ -152,11 +166,20 @@ function answerQuestion(data: DnsZoneData, question: Question): Draft {
     return { ...draft(RCODE.SERVFAIL), extendedError: { code: 0, text } };
   }
   const result = resolve(index, zone, question);
+  if (hasRule(data, result, "withhold")) {
+    const text =
+      "this witness has lost contact with the leader, and does not hear that the last primary serves";
+    return { ...draft(RCODE.SERVFAIL), extendedError: { code: 0, text } };
+  }
   if (zone.zone.stale) {
     const code = result.rcode === RCODE.NXDOMAIN ? STALE_NXDOMAIN : STALE_ANSWER;
     result.extendedError = { code, text: "this witness has lost contact with the leader" };
   }
   return result;
+}
+
+function hasRule({ staleRuleOf }: DnsZoneData, { staleOwners }: Draft, rule: StaleRule): boolean {
+  return staleOwners.some((owner) => staleRuleOf?.(owner) === rule);
 }
 
 function extendedErrorOption(extendedError: ExtendedError): Buffer {
@@ -301,5 +324,10 @@ export function answerDns(
   if (result.signature !== null) last.push(result.signature);
   const asked = opt === undefined ? UDP_PAYLOAD_MIN : Math.max(UDP_PAYLOAD_MIN, opt.class);
   const maxBytes = { tcp: TCP_PAYLOAD_MAX, udp: Math.min(asked, UDP_PAYLOAD_MAX), cut: 0 }[transport];
-  return { bytes: fit(reply, last, maxBytes), rcode: result.rcode, problem: result.problem };
+  return {
+    bytes: fit(reply, last, maxBytes),
+    rcode: result.rcode,
+    problem: result.problem,
+    ...(hasRule(data, result, "delay") && { isDoubtful: true }),
+  };
 }

@@ -85,6 +85,8 @@ export class DnsServerError extends Error {
 const PROBLEM_INTERVAL_MS = 1_000;
 /** A flood can last a long time, so it is logged once a minute. */
 const OVERLOAD_INTERVAL_MS = 60_000;
+/** Resolvers prefer the quickest server. This is slower than any distant one, and too short for a client to give up. */
+const DOUBTFUL_DELAY_MS = 700;
 const FREE_PORT_TRIALS = 10;
 
 function listenError(cause: unknown, protocol: "UDP" | "TCP", host: string, port: number): DnsServerError {
@@ -147,6 +149,7 @@ class Listener implements DnsServer {
   readonly #connections: Connections;
   readonly #byRcode: Record<string, number> = {};
   readonly #counts = { udpQueries: 0, tcpQueries: 0, dropped: 0, overload: 0, limited: 0 };
+  #delayed = 0;
   #problemAt = Number.NEGATIVE_INFINITY;
   #overloadAt = Number.NEGATIVE_INFINITY;
 
@@ -156,7 +159,7 @@ class Listener implements DnsServer {
     this.#connections = new Connections({
       answer: (question) => {
         this.#counts.tcpQueries++;
-        return this.#answer(question, "tcp");
+        return this.#answer(question, "tcp")?.bytes ?? null;
       },
       work: this.#work,
       idleMs: options.tcpIdleMs ?? TCP_IDLE_MS,
@@ -229,9 +232,22 @@ class Listener implements DnsServer {
     }
     this.#work.add(() => {
       const reply = this.#answer(packet, "udp", peer.address);
-      if (reply !== null) this.#udp?.send(reply, peer.port, peer.address, () => {});
+      if (reply === null) return false;
+      const send = (): void => this.#udp?.send(reply.bytes, peer.port, peer.address, () => {});
+      if (reply.isDoubtful === true) this.#later(send);
+      else send();
       return false;
     });
+  }
+
+  /** Under a flood the answer goes at once instead: it may be the only one that a resolver gets. */
+  #later(send: () => void): void {
+    if (this.#delayed >= UDP_WAITING_MAX) return send();
+    this.#delayed++;
+    setTimeout(() => {
+      this.#delayed--;
+      send();
+    }, DOUBTFUL_DELAY_MS).unref();
   }
 
   #reportOverload(): void {
@@ -245,7 +261,7 @@ class Listener implements DnsServer {
   }
 
   /** An exception here is our bug: the client gets SERVFAIL and tries another server, and the process continues. */
-  #answer(packet: Buffer, transport: "udp" | "tcp", address = ""): Buffer | null {
+  #answer(packet: Buffer, transport: "udp" | "tcp", address = ""): DnsReply | null {
     try {
       const data = this.#options.lookup();
       let reply = answerDns(packet, data, transport);
@@ -263,14 +279,14 @@ class Listener implements DnsServer {
     }
   }
 
-  #count(reply: DnsReply | null): Buffer | null {
+  #count(reply: DnsReply | null): DnsReply | null {
     if (reply === null) {
       this.#counts.dropped++;
       return null;
     }
     const name = rcodeName(reply.rcode);
     this.#byRcode[name] = (this.#byRcode[name] ?? 0) + 1;
-    return reply.bytes;
+    return reply;
   }
 
   #problem(message: string, cause?: unknown): void {

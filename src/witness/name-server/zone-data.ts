@@ -3,16 +3,46 @@
  * finished route step put them; static records come from the configuration.
  *
  * A group's names do not exist until it is first routed. A witness without recent contact with a leader marks its zones
- * stale; how it then answers is the operator's choice.
+ * stale. The others may have moved a group meanwhile, so its names are then answered only while the site's agent
+ * reports a lease. Without agents nothing shows that, so they are answered late.
  */
 
-import type { DnsRecordSet, EmbeddedZoneConfig, GroupConfig } from "../../core/model/config.js";
+import { memoize } from "../../core/base/memoize.js";
+import { agentsAt } from "../../core/model/agents/lease.js";
+import type {
+  ClusterConfig,
+  DnsRecordSet,
+  EmbeddedZoneConfig,
+  GroupConfig,
+} from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
+import { canonicalName } from "../../io/dns/name.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
-import { type DnsZoneData, type EmbeddedRecordSet, type EmbeddedZone, reuseIndex } from "./zone.js";
+import {
+  type DnsZoneData,
+  type EmbeddedRecordSet,
+  type EmbeddedZone,
+  reuseIndex,
+  type StaleRule,
+} from "./zone.js";
 
 /** Zone refresh numbers of the SOA; there are no secondaries to transfer it, so they only have to be sane. */
 const SOA_TIMES = { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_400 };
+
+/** Whether the agent has lately told this witness that it lets the group's traffic in. */
+export type HearsServing = (agent: string, group: string) => boolean;
+
+/** The groups by the canonical names of their records. */
+const groupsByName = memoize(
+  ({ groups }: ClusterConfig) =>
+    new Map(
+      groups.flatMap((group) =>
+        group.sites.flatMap(({ records }) =>
+          records.map(({ name }) => [canonicalName(name), group] as const),
+        ),
+      ),
+    ),
+);
 
 /**
  * Returns the `DnsZoneData` for a state, and the same object until something changes, because the server caches its
@@ -27,6 +57,24 @@ export class ZoneView {
   } | null = null;
   /** Each zone's sets, by configured record. A set that did not move keeps its identity, so it is indexed once. */
   readonly #sets = new WeakMap<EmbeddedZoneConfig, WeakMap<DnsRecordSet, EmbeddedRecordSet>>();
+
+  readonly #hearsServing: HearsServing;
+
+  constructor(hearsServing: HearsServing = () => false) {
+    this.#hearsServing = hearsServing;
+  }
+
+  readonly #staleRuleOf = (owner: string): StaleRule => {
+    const state = this.#last?.state;
+    const group = state?.config == null ? undefined : groupsByName(state.config).get(owner);
+    const { routed, ticket, leave } = (group && state?.groups[group.id]) ?? {};
+    if (group === undefined || routed == null) return "answer";
+    const isFenced = group.fence.kind === "agent" && ticket?.lease !== undefined && leave === undefined;
+    if (!isFenced) return "delay";
+    if (agentsAt(group, routed.site).some((agent) => this.#hearsServing(agent, group.id))) return "answer";
+    // A site whose agents are new may serve without them.
+    return ticket.ungated === undefined ? "withhold" : "delay";
+  };
 
   /** `leaderContactAgeMs`: time since the witness last heard from a leader; null if it never has. */
   data(state: State, leaderContactAgeMs: number | null): DnsZoneData {
@@ -50,7 +98,7 @@ export class ZoneView {
         : dns.zones.map((zone) =>
             embeddedZone(state, zone, { serial, stale, staleness: dns.staleness }, this.#setsOf(zone)),
           );
-    const data = { zones };
+    const data = { zones, staleRuleOf: this.#staleRuleOf };
     if (last !== null && moved !== null)
       reuseIndex(last.data, data, ({ name }) => {
         const zone = dns?.zones.find((one) => one.name === name);

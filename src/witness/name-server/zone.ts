@@ -56,7 +56,12 @@ export interface EmbeddedZone {
 /** All zones that a witness answers for. */
 export interface DnsZoneData {
   readonly zones: readonly EmbeddedZone[];
+  /** Asked only in a stale zone: what to do about the records at that canonical name. Absent: answer. */
+  readonly staleRuleOf?: (owner: string) => StaleRule;
 }
+
+/** `delay`: the records may be outdated, so other servers should answer first. `withhold`: answer SERVFAIL. */
+export type StaleRule = "answer" | "delay" | "withhold";
 
 /** The TTL of a possibly stale answer: short, as RFC 8767 advises, and below its suggested value. Unit: seconds. */
 const STALE_TTL_SECONDS = 5;

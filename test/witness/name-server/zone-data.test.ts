@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { State } from "../../../src/core/model/state.js";
 import { decodeMessage, EMPTY_MESSAGE, encodeMessage } from "../../../src/io/dns/message.js";
+import { RCODE } from "../../../src/io/dns/rcode.js";
 import { CLASS, showValue, TYPE } from "../../../src/io/dns/rdata.js";
+import { queryDns } from "../../../src/io/dns-client/query.js";
 import { answerDns } from "../../../src/witness/name-server/answer.js";
+import { startDnsServer } from "../../../src/witness/name-server/server.js";
 import { type DnsZoneData, indexData } from "../../../src/witness/name-server/zone.js";
 import { ZoneView } from "../../../src/witness/name-server/zone-data.js";
 import { configure } from "../steps/fixture.js";
@@ -16,6 +19,7 @@ const ZONE = `dns:
       contact: a@example.com
       records: { ns.example.com: { A: 192.0.2.53 } }`;
 const CONFIG = configure("    route: [{ embedded: example.com }]", ZONE, ["127.0.0.1:53"]);
+const CUT_OFF_MS = 31_000;
 
 /** The state after the group was routed to that site; each look at where it stands is counted. */
 function stateAt(site: string, looks: { count: number }): State {
@@ -29,9 +33,13 @@ function stateAt(site: string, looks: { count: number }): State {
   return { config: CONFIG, groups: { shop } } as unknown as State;
 }
 
+function replyTo(data: DnsZoneData, name = "www.example.com") {
+  const questions = [{ name, type: TYPE.A, class: CLASS.IN }];
+  return answerDns(encodeMessage({ ...EMPTY_MESSAGE, questions }), data, "udp");
+}
+
 function addressOf(data: DnsZoneData): string | undefined {
-  const questions = [{ name: "www.example.com", type: TYPE.A, class: CLASS.IN }];
-  const reply = answerDns(encodeMessage({ ...EMPTY_MESSAGE, questions }), data, "udp");
+  const reply = replyTo(data);
   const [answer] = decodeMessage(reply?.bytes ?? Buffer.alloc(12)).answers;
   return answer === undefined ? undefined : showValue(answer.type, answer.rdata);
 }
@@ -107,4 +115,39 @@ test("a wildcard answers for the names that do not exist, and a type that the pr
     // A name that exists hides the wildcard, for its other types and for the names below it.
     assert.deepEqual([ask("ns", TYPE.TXT), ask("x.www", TYPE.A)], ["0", "3"]);
   }
+});
+
+test("a cut-off witness names the last site only while that site's agent reports a lease", () => {
+  const config = configure("    fence: agent\n    route: [{ embedded: example.com }]", ZONE, [
+    "127.0.0.1:53",
+  ]);
+  const shop = {
+    routed: { site: "a", epoch: 1 },
+    ticket: { status: "held", site: "a", lease: { agents: ["a"] } },
+  };
+  const state = { config, groups: { shop } } as unknown as State;
+  const serving = new Set(["a"]);
+  const view = new ZoneView((agent) => serving.has(agent));
+  assert.equal(addressOf(view.data(state, CUT_OFF_MS)), "192.0.2.1");
+  serving.delete("a");
+  serving.add("b");
+  assert.equal(replyTo(view.data(state, CUT_OFF_MS))?.rcode, RCODE.SERVFAIL);
+  assert.equal(replyTo(view.data(state, CUT_OFF_MS), "ns.example.com")?.rcode, RCODE.NOERROR);
+  assert.equal(addressOf(view.data(state, 0)), "192.0.2.1");
+});
+
+test("without agents, a cut-off witness answers for a group after the witnesses that have a leader", async (t) => {
+  const arrivals: string[] = [];
+  const ask = async (site: string, leaderContactAgeMs: number): Promise<void> => {
+    const [view, state] = [new ZoneView(), stateAt(site, { count: 0 })];
+    const lookup = (): DnsZoneData => view.data(state, leaderContactAgeMs);
+    const server = await startDnsServer({ host: "127.0.0.1", port: 0, lookup });
+    t.after(() => server.close());
+    const { answers } = await queryDns(`127.0.0.1:${server.port}`, "www.example.com", "A", {
+      timeoutMs: 20_000,
+    });
+    arrivals.push(answers[0]?.value ?? "none");
+  };
+  await Promise.all([ask("a", CUT_OFF_MS), ask("b", 0)]);
+  assert.deepEqual(arrivals, ["192.0.2.2", "192.0.2.1"]);
 });
