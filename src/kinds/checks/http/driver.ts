@@ -219,15 +219,24 @@ function onResponse(
   self.on(response, "end", () => evaluate(false));
 }
 
+/** How much longer than twice the first request a second one may take beside it. Unit: ms. */
+const TRIAL_SLACK_MS = 200;
+
 export const http: CheckDriver<HttpProbe> = {
-  run(check, { timeoutMs, signal, lookup, onTls, target, kept, keepOpen }) {
-    // First, so that a server which serves one connection at a time can take the next.
+  async run(check, { timeoutMs, signal, lookup, onTls, target, kept, keepOpen }) {
     kept.close(target);
+    const beganMs = performance.now();
+    const answersBeside = async (): Promise<boolean> => {
+      const withinMs = Math.min(timeoutMs, Math.ceil(2 * (performance.now() - beganMs)) + TRIAL_SLACK_MS);
+      return (await new HttpProber(lookup).run(check, withinMs, signal)).kind === "ok";
+    };
     const keep =
-      keepOpen === undefined || !kept.hasRoom
+      keepOpen === undefined || !kept.mayKeep(target)
         ? undefined
-        : (socket: Socket) => kept.keep(target, socket, keepOpen);
-    return new HttpProber(lookup, onTls).run(check, timeoutMs, signal, undefined, keep);
+        : (socket: Socket) => kept.keep(target, socket, keepOpen, answersBeside);
+    const result = await new HttpProber(lookup, onTls).run(check, timeoutMs, signal, undefined, keep);
+    if (result.kind !== "ok") kept.doubt(target);
+    return result;
   },
   atAddress(check, addressOf) {
     const url = new URL(check.url);
