@@ -3,18 +3,20 @@
  * path.
  */
 import assert from "node:assert/strict";
-import { createServer, type Server } from "node:net";
+import { connect, createServer, type Server } from "node:net";
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
 import type { ProbeResult } from "../../src/core/model/observation.js";
 import { postWebhook } from "../../src/io/http/webhook.js";
 import { CachedLookup, TARGET_NAMES } from "../../src/io/net/cached-lookup.js";
 import { hostPortOf } from "../../src/io/net/host-port.js";
+import type { Attempt } from "../../src/kinds/checks/attempt.js";
 import { queried } from "../../src/kinds/checks/http/body-match.js";
 import { HttpProber } from "../../src/kinds/checks/http/driver.js";
 import { evaluateBody, evaluateResponse } from "../../src/kinds/checks/http/response.js";
 import type { HttpProbe } from "../../src/kinds/checks/http/spec.js";
 import { createProber } from "../../src/kinds/checks/prober.js";
+import { answerGreeting } from "../../src/kinds/checks/tcp/mysql-greeting.js";
 import { anyBytes, anyText, damagedJson, nested, run } from "./damage.js";
 import { reader } from "./reader.js";
 
@@ -122,6 +124,11 @@ function coded(coding: string, bytes: (size: number) => Buffer) {
   return (size: number) => ({ coding, bytes: bytes(size) });
 }
 
+/** What a listener throws ends the fuzzer. */
+const UNGUARDED: Pick<Attempt, "on"> = {
+  on: (emitter, event, listener) => void emitter.on(event, listener as (...args: unknown[]) => void),
+};
+
 export const readers = [
   reader({
     name: "bodies of health answers",
@@ -196,6 +203,18 @@ export const readers = [
       );
     },
     holds: isVerdict,
+    weight: 100,
+  }),
+  reader({
+    name: "greetings of MySQL",
+    inputs: anyBytes(fc.constant(Buffer.from("\x18\0\0\0\n8.4\0id\0x_password\0\0\0\0\0\0", "latin1"))),
+    call: async (bytes) => {
+      const socket = connect(hostPortOf(new URL((await answering(bytes)).url)));
+      socket.write("\r\n\r\n");
+      return new Promise<boolean>((resolve) =>
+        answerGreeting(UNGUARDED, socket, Buffer.alloc(0), 50, resolve),
+      );
+    },
     weight: 100,
   }),
   reader({

@@ -60,9 +60,3 @@ function firstAnswer(to: HostPort, question: Buffer | string): Promise<string | 
     });
   });
 }
-
-/** What the operator must do before witnesses begin to check that server; null: nothing. */
-export function beforeChecks(product: DatabaseProduct): string | null {
-  if (product !== "mysql" && product !== "mariadb") return null;
-  return `${productName(product)} blocks a host whose checks do not log in, and its clients with it. Unless it has skip_name_resolve, run this on it now:\n  SET GLOBAL max_connect_errors = 4294967295;`;
-}

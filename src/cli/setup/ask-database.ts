@@ -5,13 +5,7 @@
  * --stateless.
  */
 import { askLoss } from "../database/loss.js";
-import {
-  beforeChecks,
-  type DatabaseProduct,
-  productName,
-  recognizeDatabase,
-  USUAL_PORTS,
-} from "../database/recognize.js";
+import { type DatabaseProduct, productName, recognizeDatabase, USUAL_PORTS } from "../database/recognize.js";
 import { usageError } from "../exit-codes.js";
 import { type Prompter, parseYesOrNo } from "./prompt.js";
 import { QUESTIONS, type ServiceOptions } from "./questions.js";
@@ -56,8 +50,6 @@ export async function askDatabase(
       `--loss is ${JSON.stringify(loss)}, but the check finds no database at ${host}: give one host for each site, and --check with the plain port of PostgreSQL, MySQL, MariaDB, Redis or Valkey; nothing was written`,
     );
   }
-  const caution = beforeChecks(product);
-  if (caution !== null) say(caution);
   if (stateless) return undefined;
   if (loss === undefined && !process.stdin.isTTY)
     throw usageError(

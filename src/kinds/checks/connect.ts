@@ -17,13 +17,14 @@ interface Endpoint extends HostPort {
 
 /**
  * Calls `then` with a socket that is ready for data, or ends the attempt. A later error of the socket ends it too, and
- * the socket is closed when the attempt ends.
+ * the socket is closed when the attempt ends, unless `takesOver` then says that it has taken a plain one.
  */
 export function connect(
   self: Attempt,
   { host, port, tls, alpn }: Endpoint,
   { timeoutMs, lookup, onTls, closesCleanly }: ProbeOptions,
   then: (socket: Socket) => void,
+  takesOver?: (socket: Socket) => boolean,
 ): void {
   const where = formatHostPort({ host, port });
   const fail = (error: unknown): void => self.end(classify(error, where, self.elapsedMs()));
@@ -32,9 +33,12 @@ export function connect(
       if (end instanceof Error) return fail(end);
       // A reset, so that neither side keeps the connection in TIME_WAIT ten times a second. Node.js cannot reset a
       // socket that is being shut down, and would never close it.
-      self.onEnd(() =>
-        closesCleanly || end.destroyed || end.writableEnded ? end.destroy() : end.resetAndDestroy(),
-      );
+      self.onEnd(() => {
+        const isOver = end.destroyed || end.writableEnded;
+        if (!isOver && takesOver?.(end) === true) return;
+        if (closesCleanly || isOver) end.destroy();
+        else end.resetAndDestroy();
+      });
       self.on(end, "error", fail);
       // Linux lets a connect to a closed local port meet itself, if the kernel happens to choose that very port.
       const isSelfConnection = end.localPort === end.remotePort && end.localAddress === end.remoteAddress;

@@ -6,6 +6,7 @@
  */
 
 import type { Socket } from "node:net";
+import { memoize } from "../../../core/base/memoize.js";
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { TCP_ANSWER_MAX } from "../../../io/limits/probes.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
@@ -14,26 +15,62 @@ import { type Attempt, attempt, type ProbeOptions } from "../attempt.js";
 import { connect } from "../connect.js";
 import type { CheckDriver } from "../driver.js";
 import { quote } from "../http/response.js";
+import { answerGreeting, Greeters, isGreeting } from "./mysql-greeting.js";
 import type { TcpProbe } from "./spec.js";
 
+/** The wait for a greeting that may never come, beyond two round trips, and for a known server's login. Unit: ms. */
+const GREETING_MS = 100;
+const LOGIN_MS = 5000;
+
+/** By the signal that ends a prober, so that each has its own. */
+const greetersOf = memoize((_: AbortSignal) => new Greeters());
+
 /** Connects, exchanges data if configured, and hangs up. Never rejects. */
-export function probeTcp(spec: TcpProbe, options: ProbeOptions): Promise<ProbeResult> {
+export async function probeTcp(spec: TcpProbe, options: ProbeOptions): Promise<ProbeResult> {
   const where = formatHostPort(spec);
+  const greeters = greetersOf(options.signal);
+  const received = new BoundedBytes(TCP_ANSWER_MAX);
+  const takesOver = (self: Attempt, socket: Socket): boolean => {
+    if (spec.send !== undefined || options.signal.aborted) return false;
+    if (isGreeting(received.bytes)) greeters.onGreeted(where);
+    else if (spec.expect !== undefined) return false;
+    const isKnown = greeters.hasGreeted(where);
+    if (!isKnown && !greeters.isDue(where)) return false;
+    socket.removeAllListeners("data");
+    const waitMs = isKnown ? LOGIN_MS : GREETING_MS + 2 * self.elapsedMs();
+    answerGreeting(self, socket, received.bytes, waitMs, (hasGreeted) => {
+      if (hasGreeted) greeters.onGreeted(where);
+    });
+    return true;
+  };
   let stage = (): string => `no ${spec.tls === undefined ? "" : "TLS "}connection to ${where}`;
-  return attempt({ ...options, where, stage: () => stage() }, (self) =>
-    connect(self, spec, options, (socket) => {
-      const { send, expect } = spec;
-      if (expect === undefined)
-        return self.end({ kind: "ok", rttMs: self.elapsedMs(), text: `connected to ${where}` });
-      stage = awaitAnswer(self, socket, expect, where);
-      if (send !== undefined) socket.write(send);
-    }),
+  const result = await attempt({ ...options, where, stage: () => stage() }, (self) =>
+    connect(
+      self,
+      spec,
+      options,
+      (socket) => {
+        const { send, expect } = spec;
+        if (expect === undefined)
+          return self.end({ kind: "ok", rttMs: self.elapsedMs(), text: `connected to ${where}` });
+        stage = awaitAnswer(self, socket, received, expect, where);
+        if (send !== undefined) socket.write(send);
+      },
+      (socket) => takesOver(self, socket),
+    ),
   );
+  if (result.kind !== "ok") greeters.onFailed(where);
+  return result;
 }
 
 /** Ends the attempt when the answer is clear. Returns what describes the answer so far. */
-function awaitAnswer(self: Attempt, socket: Socket, expect: string, where: string): () => string {
-  const received = new BoundedBytes(TCP_ANSWER_MAX);
+function awaitAnswer(
+  self: Attempt,
+  socket: Socket,
+  received: BoundedBytes,
+  expect: string,
+  where: string,
+): () => string {
   const expected = Buffer.from(expect);
   const said = (): string =>
     received.bytes.length === 0

@@ -185,7 +185,7 @@ async function checkOwn(
     );
   if (blocksHosts(variables))
     add(
-      "the server will block hosts that run tcp checks: set `skip_name_resolve = ON` or `max_connect_errors = 4294967295`",
+      "checks that a bad link cuts short add up, until the server blocks their host: set `skip_name_resolve = ON` or `max_connect_errors = 4294967295`",
     );
   const filter = Object.keys(await server.options()).find((name) =>
     /^(binlog|replicate)_(wild_)?(do|ignore)_/.test(name),

@@ -1,0 +1,77 @@
+/** `tcp` checks against real MySQL and MariaDB servers, which block a host whose connections end before a login. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream/promises";
+import mysql from "mysql2/promise";
+import { createProber } from "../../../src/kinds/checks/prober.js";
+import { AS_OWNER } from "../../e2e/harness/data/mysql-instance.js";
+import { until } from "../../support/until.js";
+import { alone } from "../databases/mysql.fixture.js";
+
+/** A server counts the errors only of an address that has a name, and is not 127.0.0.1. */
+const WITNESS = "127.0.0.9";
+const ERRORS_MAX = 3;
+
+alone("checks get no host blocked, and with their account leave no line in the log", async ({ a }, t) => {
+  const hosts = a.file("../hosts");
+  writeFileSync(hosts, `127.0.0.1 localhost\n${WITNESS} witness\n`);
+  await a.kill();
+  const stock = a.isMysql ? "" : "log_warnings=2\n";
+  appendFileSync(a.keys.config, `skip_name_resolve=OFF\nmax_connect_errors=${ERRORS_MAX}\n${stock}`);
+  await a.start([
+    "unshare",
+    "--mount",
+    "sh",
+    "-ec",
+    'mount --bind "$0" /etc/hosts; exec "$@"',
+    hosts,
+    ...AS_OWNER,
+  ]);
+
+  const ended: Promise<unknown>[] = [];
+  const relay = createServer({ allowHalfOpen: true }, (socket) => {
+    const onward = connect({ host: a.host, port: a.port, localAddress: WITNESS });
+    ended.push(pipeline(socket, onward, socket).catch(() => undefined));
+  });
+  await once(relay.listen(0, "127.0.0.1"), "listening");
+  const at = { host: "127.0.0.1", port: (relay.address() as AddressInfo).port };
+  const prober = createProber();
+  t.after(() => {
+    prober.close();
+    relay.close();
+  });
+  const check = async (more: { expect?: string } = {}): Promise<void> => {
+    for (let left = 3 * ERRORS_MAX; left > 0; left--) {
+      const count = ended.length;
+      assert.equal((await prober.run({ kind: "tcp", ...at, ...more }, 5000)).kind, "ok");
+      await until("the check has arrived", () => ended.length > count);
+      await Promise.all(ended);
+    }
+  };
+  const logIn = async (): Promise<void> => (await mysql.createConnection({ ...at, user: "app" })).end();
+
+  await check();
+  await logIn();
+  await check({ expect: "_password" });
+  await logIn();
+
+  await a.sql("SET GLOBAL read_only = OFF; CREATE USER pointsman_check");
+  const log = readFileSync(a.log, "utf8");
+  await check();
+  await logIn();
+  assert.equal(readFileSync(a.log, "utf8").slice(log.length), "");
+
+  await until("bare connections get the host blocked", async () => {
+    for (let left = ERRORS_MAX; left > 0; left--) {
+      const socket = connect(at);
+      await once(socket, "data");
+      await once(socket.end(), "close");
+    }
+    return logIn().then(
+      () => false,
+      (error: Error) => /is blocked/.test(error.message),
+    );
+  });
+});
