@@ -350,7 +350,8 @@ scenario("C8: the log remembers what was on disk, also of the last writes before
   scene.at("a").ailments.add("idle");
   scene.world.run(6000);
   const restore = snapshot(scene, "a", true);
-  scene.world.run(60_000);
+  // The next record is then due as soon as clients write.
+  scene.world.run(130_000);
   scene.at("a").ailments.delete("idle");
   scene.world.run(500);
   scene.at("a").ailments.add("idle");
