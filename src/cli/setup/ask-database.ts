@@ -13,7 +13,6 @@ import { QUESTIONS, type ServiceOptions } from "./questions.js";
 interface Talk {
   readonly options: ServiceOptions;
   readonly prompter: Prompter;
-  readonly say: (text: string) => void;
   readonly files?: "online" | "offline" | undefined;
 }
 
@@ -36,7 +35,7 @@ export async function databasePortAt(
 
 /** The group's `data`; undefined: agents manage no database. `port`: null if the check is more than a port. */
 export async function askDatabase(
-  { options: { loss, stateless }, prompter, say, files }: Talk,
+  { options: { loss, stateless }, prompter, files }: Talk,
   [host = "", ...others]: readonly string[],
   port: number | null,
 ): Promise<object | undefined> {

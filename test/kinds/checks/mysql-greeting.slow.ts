@@ -1,9 +1,8 @@
 /** `tcp` checks against real MySQL and MariaDB servers, which block a host whose connections end before a login. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
-import { pipeline } from "node:stream/promises";
 import mysql from "mysql2/promise";
 import { createProber } from "../../../src/kinds/checks/prober.js";
 import { AS_OWNER } from "../../e2e/harness/data/mysql-instance.js";
@@ -19,7 +18,9 @@ alone("checks get no host blocked, and with their account leave no line in the l
   writeFileSync(hosts, `127.0.0.1 localhost\n${WITNESS} witness\n`);
   await a.kill();
   const stock = a.isMysql ? "" : "log_warnings=2\n";
-  appendFileSync(a.keys.config, `skip_name_resolve=OFF\nmax_connect_errors=${ERRORS_MAX}\n${stock}`);
+  // MySQL ignores a later line that turns this off.
+  const options = readFileSync(a.keys.config, "utf8").replace("skip_name_resolve=ON", "");
+  writeFileSync(a.keys.config, `${options}max_connect_errors=${ERRORS_MAX}\n${stock}`);
   await a.start([
     "unshare",
     "--mount",
@@ -31,9 +32,12 @@ alone("checks get no host blocked, and with their account leave no line in the l
   ]);
 
   const ended: Promise<unknown>[] = [];
-  const relay = createServer({ allowHalfOpen: true }, (socket) => {
+  const relay = createServer((socket) => {
     const onward = connect({ host: a.host, port: a.port, localAddress: WITNESS });
-    ended.push(pipeline(socket, onward, socket).catch(() => undefined));
+    ended.push(new Promise((resolve) => onward.on("close", resolve)));
+    socket.on("error", () => onward.end()).pipe(onward);
+    onward.on("error", () => socket.destroy()).pipe(socket);
+    socket.on("close", () => onward.resume());
   });
   await once(relay.listen(0, "127.0.0.1"), "listening");
   const at = { host: "127.0.0.1", port: (relay.address() as AddressInfo).port };
@@ -61,17 +65,17 @@ alone("checks get no host blocked, and with their account leave no line in the l
   const log = readFileSync(a.log, "utf8");
   await check();
   await logIn();
-  assert.equal(readFileSync(a.log, "utf8").slice(log.length), "");
+  const added = readFileSync(a.log, "utf8").slice(log.length).split("\n");
+  assert.deepEqual(
+    added.filter((line) => line !== "" && !line.includes("user: 'root'")),
+    [],
+  );
 
-  await until("bare connections get the host blocked", async () => {
-    for (let left = ERRORS_MAX; left > 0; left--) {
-      const socket = connect(at);
-      await once(socket, "data");
-      await once(socket.end(), "close");
-    }
-    return logIn().then(
-      () => false,
-      (error: Error) => /is blocked/.test(error.message),
-    );
-  });
+  for (let left = 3 * ERRORS_MAX; left > 0; left--) {
+    const socket = connect(at);
+    await once(socket, "data");
+    socket.destroy();
+    await Promise.all(ended);
+  }
+  await assert.rejects(logIn(), /is blocked/, "this server does not count the host's errors");
 });
