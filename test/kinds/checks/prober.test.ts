@@ -75,8 +75,30 @@ describe("tcp", () => {
         sockets.push(socket);
       }),
     );
-    await expectEnd({ kind: "tcp", host: "127.0.0.1", port }, "ok", /connected to 127\.0\.0\.1:/);
-    await until("the connection is closed", () => sockets[0]?.closed);
+    for (let left = 3; left > 0; left--)
+      await expectEnd({ kind: "tcp", host: "127.0.0.1", port }, "ok", /connected to 127\.0\.0\.1:/);
+    await until("the third connection is closed at once", () => sockets[2]?.closed);
+    // The first two wait for a greeting.
+    clock.jump(100);
+    await until("all are closed", () => sockets.every(({ closed }) => closed));
+  });
+
+  test("once a server has greeted like MySQL, every connection ends with a login", async () => {
+    const logins: string[] = [];
+    const port = await listen(
+      net.createServer((socket) => {
+        socket.on("error", () => {}).write("\x0e\0\0\0\n8.4\0a_plugin\0");
+        socket.once("data", (login) => {
+          logins.push(login.toString("latin1", 36));
+          socket.end();
+        });
+      }),
+    );
+    for (let count = 1; count <= 5; count++) {
+      await expectEnd({ kind: "tcp", host: "127.0.0.1", port }, "ok", /connected/);
+      await until("the login arrives", () => logins.length === count);
+    }
+    assert.deepEqual(new Set(logins), new Set(["pointsman_check\0\0a_plugin\0"]));
   });
 
   test("a closed port is definite, by address and by name", async () => {
