@@ -86,9 +86,8 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
       await isAsNarrow();
 
       await act(t, "while observing", async () => {
-        await a.run(
-          `pointsman init ${VIP}/24 --serving ${OWN_A} --standby ${OWN_B} --check ${port} --loss 16MB --cluster shop --site a --host ${OWN_A} --dir pointsman-tls`,
-        );
+        const init = `pointsman init ${VIP}/24 --serving ${OWN_A} --standby ${OWN_B} --check ${port} --loss 16MB --cluster shop --site a --host ${OWN_A} --dir pointsman-tls`;
+        await a.type(init, (prompt) => (prompt === "> " ? "" : undefined)).succeeds();
         for (const [what, machine] of Object.entries({ "witness --site b": "web-b", witness: "c" }))
           await play(lab, commandsOf(`web-a# pointsman invite ${what}\n${machine}# sudo pointsman join …`));
         for (const [site, host] of Object.entries({ a, b })) {
