@@ -78,7 +78,7 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
       };
       c.write("/root/connect.py", CONNECT);
       await Promise.all([database.install(a, true), database.install(b, false)]);
-      // Site b keeps what its package has made, so the two differ in their certificates.
+      // Debian's package turns TLS on if it finds a certificate.
       const withoutTls = name === "PostgreSQL" ? "ssl = off\n" : "";
       append(a, `${listening.lines(["127.0.0.1", OWN_A, VIP])}\n${withoutTls}`);
       await a.run(`systemctl restart ${unit}`);

@@ -182,3 +182,18 @@ scene(
     assert.match(await asAgent(a, "check", first), /binary logs never expire/);
   },
 );
+
+scene(
+  "MySQL",
+  "its accounts are read with the agent's login too, and its own certificate stays",
+  async (a, _b, { port, unit, data, listening }) => {
+    const certificate = a.read(`${data}/server-cert.pem`);
+    a.variables = "BY_NAME=1";
+    assert.deepEqual(blockIn(await a.take(port, "yes"))["tls"], { mode: "require" });
+    await a.run(
+      `printf '%s\\n' '${listening.lines(["127.0.0.1"])}' >> ${listening.file}; systemctl restart ${unit}; [ ! -e /etc/mysql/pointsman-shop ]`,
+    );
+    await assert.rejects(a.take(port, "yes"), /That would admit .* through the account 'shop'@'%'$/m);
+    assert.equal(a.read(`${data}/server-cert.pem`), certificate);
+  },
+);

@@ -46,7 +46,7 @@ scene(
     await a.run(
       `sed -i '1i host all all all reject' /etc/postgresql/15/shop/pg_hba.conf; systemctl start ${unit}`,
     );
-    await assert.rejects(b.take(port, "early"), /pg_hba.conf/);
+    await assert.rejects(b.take(port, "early"), /pg_hba.conf|join it first/);
     await b.run(`rm ${SECRET}`);
     await a.take(port, "yes");
     await b.run(

@@ -47,8 +47,9 @@ export async function outsideAccounts(
   canLogIn: boolean,
   administrator: readonly string[] | null,
 ): Promise<OutsideLogin[]> {
-  const isUsable = server.dialect === MYSQL ? "account_locked = 'N'" : "is_role = 'N'";
-  const query = `SELECT CONCAT(authentication_string <> '' OR plugin NOT IN ${WITH_PASSWORD}, ' ', host, ' ', user) FROM mysql.user WHERE ${isUsable}`;
+  // MariaDB's table is a view, whose texts cannot be compared with those of another collation.
+  const isUsable = `CAST(${server.dialect === MYSQL ? "account_locked" : "is_role"} AS BINARY) = 'N'`;
+  const query = `SELECT CONCAT(LENGTH(authentication_string) > 0 OR CAST(plugin AS BINARY) NOT IN ${WITH_PASSWORD}, ' ', host, ' ', user) FROM mysql.user WHERE ${isUsable}`;
   if (!canLogIn && administrator === null) throw new AccountsUnknown();
   const rows = canLogIn
     ? await server.sql.column(query)
