@@ -6,7 +6,7 @@ import { HostError } from "../host-error.js";
 import { AGENT_UNIT, databaseDropIn, FENCE_UNIT, sandboxLines } from "./database-units.js";
 import { NEEDRESTART_FOLDER, needrestartFile } from "./needrestart.js";
 import { type Binding, dropInOf, unfitFaults } from "./service-bindings.js";
-import { bypassDropIn, LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
+import { bypassDropIn, EPOCH_FILE_NAME, LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
 import { servicesOf } from "./services.js";
 import { isStopped, mustSucceed, namesIn, showUnits } from "./systemctl.js";
 
@@ -84,11 +84,31 @@ export async function installUnits(
     tell(`removed ${file}`);
   }
   await mustSucceed(["daemon-reload"], RELOAD_MS);
-  if (config.groups.some(({ database, ports }) => database && ports))
-    if ((await mustSucceed(["enable", FENCE_UNIT], RELOAD_MS)) !== "") tell(`enabled ${FENCE_UNIT}`);
+  if (await lacksBootFence(config)) {
+    await mustSucceed(["enable", FENCE_UNIT], RELOAD_MS);
+    tell(`enabled ${FENCE_UNIT}`);
+  }
   for (const { services } of groups)
     for (const { message } of await services.faults()) throw new HostError("hands_unit_unfit", message);
   return changed.includes(fileOf(AGENT_UNIT));
+}
+
+/**
+ * The fence is only enabled, because starting it would shut out the clients of a host that serves. A host whose agent
+ * has yet to run gets it with the agent's first start: if its setup stops here, nothing would open the fence.
+ */
+async function lacksBootFence({
+  groups,
+  dataDir,
+}: HostConfig & { readonly dataDir: string }): Promise<boolean> {
+  const [agent, fence] = await showUnits([AGENT_UNIT, FENCE_UNIT]);
+  if (groups.length === 0 || agent === undefined || fence?.UnitFileState !== "disabled") return false;
+  return (
+    agent.UnitFileState === "enabled" ||
+    !isStopped(agent) ||
+    existsSync(join(dataDir, EPOCH_FILE_NAME)) ||
+    groups.some(({ database, ports }) => database && ports)
+  );
 }
 
 /** The files that `installUnits` has added to units and to needrestart for this agent. */
