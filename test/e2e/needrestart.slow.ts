@@ -91,6 +91,8 @@ test("reinstalling libc at the primary moves nothing, and no customer notices", 
       await until("the file is gone", async () => (await dbA.run(files)) === "pointsman.conf", {
         everyMs: 500,
       });
+      await assert.rejects(webA.run("dpkg --purge pointsman"), /this host serves/);
+      await webA.run("systemctl stop pointsman-agent");
       for (const host of [dbA, webA]) {
         await host.run("dpkg --purge pointsman");
         assert.equal(await host.run(files), "");

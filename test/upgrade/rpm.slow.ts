@@ -136,6 +136,8 @@ test("the RPM installs, upgrades a running cluster, and is erased", OPTIONS, (t)
         await c.run("rm -r /etc/pointsman/*");
         assert.equal(await rpm(c, "--erase pointsman", "POINTSMAN_PURGE=yes"), "");
         assert.equal(await c.run(TRACES), traces);
+        await assert.rejects(rpm(web, "--erase pointsman"), /this host serves shop/);
+        await web.run("systemctl stop pointsman-agent");
         assert.match(await rpm(web, "--erase pointsman", "POINTSMAN_PURGE=yes"), /its fence is kept/);
         assert.equal(await pidOf(web, "pointsman-agent"), "0");
         assert.match(await web.run("nft list tables"), /pointsman-/);
