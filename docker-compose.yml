@@ -65,6 +65,7 @@ services:
   agent-a:
     <<: [*root, *at-a, *common]
     command: [agent]
+    tmpfs: [/run]
     volumes: [./examples/docker/agent-a.yaml:/etc/pointsman/agent.yaml:ro, agent-a:/var/lib/pointsman-agent, tls-agent-a:/etc/pointsman/tls:ro]
   witness-a:
     <<: [*at-a, *common]
@@ -81,6 +82,7 @@ services:
   agent-b:
     <<: [*root, *at-b, *common]
     command: [agent]
+    tmpfs: [/run]
     volumes: [./examples/docker/agent-b.yaml:/etc/pointsman/agent.yaml:ro, agent-b:/var/lib/pointsman-agent, tls-agent-b:/etc/pointsman/tls:ro]
   witness-b:
     <<: [*at-b, *common]

@@ -5,11 +5,10 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { listedName, pathOf } from "./host/name-socket.js";
 
 /** How often a successor looks whether the name is free. Unit: ms. */
 const POLL_MS = 2;
-/** The size of `sun_path`. */
-const PATH_BYTES = 108;
 
 /** The process that has claimed a name. */
 export interface NameHolder {
@@ -60,7 +59,7 @@ export function isClaimed(name: string): boolean {
 
 /** As the links in /proc/PID/fd name them. */
 function socketsOf(name: string): ReadonlySet<string> {
-  const shown = pathOf(name).replaceAll("\0", "@");
+  const shown = listedName(name);
   return new Set(
     attempt(() => readFileSync("/proc/net/unix", "utf8"), "")
       .split("\n")
@@ -68,11 +67,6 @@ function socketsOf(name: string): ReadonlySet<string> {
       .filter(([, , , , , , , path = ""]) => path === shown)
       .map(([, , , , , , inode]) => `socket:[${inode}]`),
   );
-}
-
-/** Node.js 20 pads a socket's name and later versions do not, so only a padded name is the same on all of them. */
-function pathOf(name: string): string {
-  return `\0pointsman-agent/${name}`.slice(0, 100).padEnd(PATH_BYTES, "\0");
 }
 
 function tryName(name: string): Promise<(() => void) | null> {

@@ -22,6 +22,11 @@ export interface PortRange {
   readonly to: number;
 }
 
+export interface Port {
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
+}
+
 /** Ports of the host's own addresses that answer only while the site is primary. */
 export interface PortFence {
   readonly ports: readonly PortRange[];

@@ -1,12 +1,9 @@
 /** Ports as people write them: `443`, `443/udp` or `8000-8099`. Pure. */
 import type { ReportedPorts } from "../core/model/agents/agent.js";
 import { REPORTED_PORTS_MAX } from "../io/limits/peers.js";
-import type { PortFence, PortRange } from "./host-config.js";
+import type { Port, PortFence, PortRange } from "./host-config.js";
 
-export interface Port {
-  readonly protocol: "tcp" | "udp";
-  readonly port: number;
-}
+export type { Port };
 
 /** Null: it is neither a port nor a range. */
 export function readRange(text: string): PortRange | null {

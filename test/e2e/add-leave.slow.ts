@@ -180,7 +180,8 @@ test("services are added, fail over and leave, and their customers notice only t
     await step("purging the package leaves no unit, drop-in or firewall rule", async () => {
       for (const machine of lab.machines.values()) {
         await machine.run("dpkg --purge pointsman");
-        const leftovers = "find /etc/systemd /run/systemd/system -iname '*pointsman*'; nft list tables";
+        const leftovers =
+          "find /etc/systemd /run/systemd/system -iname '*pointsman*'; nft list tables; ip xfrm policy";
         assert.equal(await machine.run(leftovers), "", machine.name);
       }
     });

@@ -45,6 +45,7 @@ test("an operator restores the service, and two hosts never serve at once", {
     shell(
       host,
       `for family in inet arp netdev; do nft delete table $family pointsman-e2e-${host}; done
+       ip xfrm policy deleteall flag localok
        ip addr add ${VIP}/32 dev lan0 && arping -U -c 3 -I lan0 ${VIP}`,
     );
     await scene.served(host);

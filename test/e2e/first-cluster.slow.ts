@@ -187,7 +187,7 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
       const ask = (): Promise<string> => lab.machine("web-b").run(`curl -sSm 3 ${MACHINES["web-a"][0]}`);
       const said = await lab.machine("web-a").run("dpkg --purge pointsman");
       await assert.rejects(ask());
-      await lab.machine("web-a").run(said.match(/nft delete .*/g)?.join("\n") ?? assert.fail(said));
+      await lab.machine("web-a").run(said.match(/(nft delete|ip xfrm) .*/g)?.join("\n") ?? assert.fail(said));
       assert.equal(await ask(), "a");
     });
     assert.deepEqual(notPrinted, []);

@@ -31,7 +31,7 @@ export class Segment {
   static create(hosts: number): Segment {
     removeLeftovers();
     const segment = new Segment(hosts);
-    process.once("exit", () => segment.destroy());
+    process.once("exit", segment.destroy);
     try {
       segment.#build();
     } catch (error) {
@@ -72,8 +72,9 @@ export class Segment {
     ip(["-n", `${this.#name}-0`, "link", "set", `h${host}`, isIn ? "up" : "down"]);
   }
 
-  destroy(): void {
+  readonly destroy = (): void => {
     if (this.#isDestroyed) return;
+    process.off("exit", this.destroy);
     this.#isDestroyed = true;
     for (const child of this.#children) child.kill("SIGKILL");
     for (let host = 0; host <= this.#hosts; host++) {
@@ -86,7 +87,7 @@ export class Segment {
         // It is gone, or was never made.
       }
     }
-  }
+  };
 
   #build(): void {
     const middle = this.namespace(0);

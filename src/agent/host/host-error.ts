@@ -35,12 +35,12 @@ export const HOST_CODES = {
     "the message includes nft's output; the gate shuts by itself when the lease expires",
   ],
   hands_gate_lost: [
-    "somebody else changed or removed the agent's table in nftables; it was installed again, and blocks until the next lease",
-    "the next renewal opens it again; do not let a restart of the firewall flush all rules, and give each agent its own name",
+    "somebody else changed or removed the agent's table in nftables, as a restart of the firewall may; it was installed again",
+    "after a flush, nothing. Delete the tables `pointsman-*` from the firewall's saved rules, because an old copy refuses a primary's clients for a moment",
   ],
   hands_gate_weak: [
-    "the gate works, but this kernel lacks a feature that it uses",
-    "the message says what may happen; a newer kernel prevents it",
+    "the gate works, but this host lacks a feature or a program that it uses",
+    "the message says what may happen, and what prevents it",
   ],
   hands_port_shut: [
     "an earlier `pointsman leave` keeps a port shut to clients, and a program listens there",

@@ -54,6 +54,7 @@ export class LinuxHost implements Host {
         onProblem(null, error);
         this.onGateLost();
       },
+      onWeak: (error) => onProblem(null, error),
       clear: (addresses) =>
         removeLeftovers(addresses).catch((error: HostError) => {
           // Without `ip` no agent has added an address.
@@ -213,7 +214,7 @@ export class LinuxHost implements Host {
   /** What fails in the gate and the watchdog, both of which are used every second, even at a standby. */
   faults(): HostFault[] {
     const gate = this.#gate.failure;
-    return [gate, this.#watchdog?.failure].flatMap((error) =>
+    return [gate, this.#gate.backstop.failure, this.#watchdog?.failure].flatMap((error) =>
       error ? [{ code: error.code, message: error.message, blocks: error === gate }] : [],
     );
   }
@@ -240,6 +241,7 @@ export class LinuxHost implements Host {
 
   async idle(): Promise<void> {
     await Promise.all([...this.#groups.values()].map((group) => group.idle()));
+    await this.#gate.backstop.idle();
   }
 
   async leave(): Promise<HostHandover | null> {

@@ -1,8 +1,8 @@
 /** Which programs listen on which ports, for other hosts. It takes root to see every process. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { socketIn } from "../host/public-sockets.js";
 import { hasSystemd, mustSucceed } from "../host/systemd/systemctl.js";
 import { SHARED_UNIT } from "../listening/owners.js";
-import { socketIn } from "../listening/public-sockets.js";
 
 export interface Listener {
   readonly protocol: "tcp" | "udp";

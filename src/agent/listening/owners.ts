@@ -6,9 +6,9 @@
  */
 import { readdir, readFile } from "node:fs/promises";
 import type { Port } from "../../config/ports.js";
+import type { PublicSocket } from "../host/public-sockets.js";
 import { hasSystemd, mustSucceed } from "../host/systemd/systemctl.js";
 import { outputOf } from "../host/tools.js";
-import type { PublicSocket } from "./public-sockets.js";
 import { readSockets } from "./sockets.js";
 
 export interface Listener extends Port {

@@ -7,8 +7,8 @@ import type { PortFence, PortRange } from "../../config/host-config.js";
 import { formatRanges, namedPorts, rangeOf } from "../../config/ports.js";
 import { PORT_UNFENCED } from "../../core/model/status/readiness.js";
 import type { GroupFault } from "../host/preflight-checks.js";
+import { type PublicSocket, publicSockets } from "../host/public-sockets.js";
 import { findOwners, type Listener } from "./owners.js";
-import { type PublicSocket, publicSockets } from "./public-sockets.js";
 import { type HostPorts, unfencedOf } from "./service-ports.js";
 
 /** So that the remedy fits into a fault's message. The other ports are named once these are dealt with. */

@@ -145,7 +145,12 @@ async function installRules(config: AgentConfig, warn: (message: string) => void
   try {
     await restoreShutPorts(config);
     if (config.groups.length === 0) return "no group needs rules";
-    const passing = await installShutGate(config, [...bypassed, ...freedGroups(config)], isAgents);
+    const passing = await installShutGate(
+      config,
+      [...bypassed, ...freedGroups(config)],
+      isAgents,
+      ({ message }) => warn(`warning  ${message}`),
+    );
     if (passing === null)
       return `table inet ${table} already exists and was not changed: an agent is using it`;
     const observed = bypassed.filter((group) => passing.includes(group));

@@ -2,9 +2,9 @@
 import { isIPv6 } from "node:net";
 import type { Document } from "yaml";
 import { canReset } from "../../agent/host/nftables/gate-features.js";
+import { publicSockets } from "../../agent/host/public-sockets.js";
 import { outputOf } from "../../agent/host/tools.js";
 import { findOwners, type Listener } from "../../agent/listening/owners.js";
-import { publicSockets } from "../../agent/listening/public-sockets.js";
 import type { HostPorts } from "../../agent/listening/service-ports.js";
 import { parseAgentConfig } from "../../config/agent-file.js";
 import type { PortRange } from "../../config/host-config.js";

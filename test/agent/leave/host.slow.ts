@@ -95,7 +95,7 @@ ExecReload=\nExecReload=/bin/touch /run/reloaded\nPIDFile=`,
   /** The kernel's addresses and rules belong to the lab, so a reboot has to remove them. */
   async reboot(): Promise<void> {
     await this.run(
-      "systemctl kill -s STOP pointsman-agent || :; nft flush ruleset; ip address flush dev vip0",
+      "systemctl kill -s STOP pointsman-agent || :; nft flush ruleset; ip xfrm policy flush; ip address flush dev vip0",
     );
     this.powerOff();
     await this.boot();
@@ -120,7 +120,9 @@ ExecReload=\nExecReload=/bin/touch /run/reloaded\nPIDFile=`,
       "disabled disabled",
     );
     assert.equal(
-      await this.run("nft list tables; find /etc/systemd -name '*-pointsman-*' -o -name '*-lease*'"),
+      await this.run(
+        "nft list tables; ip xfrm policy; find /etc/systemd -name '*-pointsman-*' -o -name '*-lease*'",
+      ),
       tables,
     );
     assert.equal(this.read(FILE).replace(/^ +#.*\n/gm, ""), HEAD);

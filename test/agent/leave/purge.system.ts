@@ -10,7 +10,7 @@ import { NetLab } from "../../support/netns.js";
 import { THIS } from "../../upgrade/packages.js";
 
 const PURGE = `rm -f /usr/local/bin/pointsman; for step in remove purge; do sh ${INSTALLED}/.ci/release/debian/postrm $step; done`;
-const TRACES = "find /etc/systemd -name '*pointsman*'; nft list tables";
+const TRACES = "find /etc/systemd -name '*pointsman*'; nft list tables; ip xfrm policy";
 
 async function boot(t: TestContext): Promise<{ host: Host; machine: Systemd }> {
   const lab = NetLab.create({ sites: 2 });
@@ -52,6 +52,9 @@ test("a purge keeps the fence of a host that has not left, and otherwise nothing
   await assert.rejects(machine.run("systemctl start worker"));
 
   await machine.run("rm /etc/systemd/system/worker.service.d/zz-*");
+  const [lift = ""] =
+    /ip xfrm .*/.exec(await machine.run(PURGE)) ?? assert.fail("the policies are not named");
+  await machine.run(lift);
   await machine.addUnits({ "mysql.service.d/zz-pointsman-empty.conf": "[Unit]" });
   assert.equal(await machine.run(PURGE), "");
   assert.equal(await machine.run(TRACES), "");

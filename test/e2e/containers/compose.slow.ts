@@ -197,7 +197,8 @@ test("the demo in containers", {
     await terminal.shows("b");
   });
   await act(t, "the client would notice two primaries", async () => {
-    await sh("docker compose kill agent-a; docker compose exec -T site-a nft flush ruleset");
+    const lift = "nft flush ruleset; ip xfrm policy flush";
+    await sh(`docker compose kill agent-a; docker compose exec -T site-a sh -c '${lift}'`);
     await until("both answer", () => terminal.turns().startsWith("baba"));
   });
   await act(t, "nothing is left afterwards", async () => {

@@ -6,6 +6,7 @@
  * if an agent has taken the table over meanwhile.
  */
 
+import { Backstop } from "../backstop/backstop.js";
 import { hostMs } from "../route.js";
 import { adoptionOf } from "./adoption.js";
 import { FOR_SHUT, type GateOptions, randomTurn, turnIn } from "./gate.js";
@@ -16,8 +17,8 @@ import { kernelWallMs } from "./kernel-clock.js";
 import { NftShell, oneLine } from "./nft-shell.js";
 
 /**
- * Installs the tables with all gates shut, and returns the groups whose traffic passes all the same: those of
- * `bypassed` whose gates were not found in effect. Null: an agent is using the tables, and nothing was changed.
+ * Installs the tables and the backstop with all gates shut, and returns the groups whose traffic passes all the same:
+ * those of `bypassed` whose gates were not found in effect. Null: an agent is using the tables, and nothing changed.
  * `isAgents`: whether an agent runs, or has left the tables to its successor with this turn.
  * Rejects with `hands_no_nft`.
  */
@@ -25,6 +26,7 @@ export async function installShutGate(
   { cluster, agent, groups }: Pick<GateOptions, "cluster" | "agent" | "groups">,
   bypassed: readonly string[] = [],
   isAgents: (turn: number | null) => boolean = () => false,
+  onWeak: NonNullable<GateOptions["onWeak"]> = () => undefined,
 ): Promise<readonly string[] | null> {
   const shell = new NftShell();
   const table = tableName(cluster, agent);
@@ -56,6 +58,9 @@ export async function installShutGate(
     // The network waits for this, so the kernel is only probed after a refusal.
     if (result instanceof Error) result = await install({ ...(await gateFeatures(shell)), ...FOR_SHUT });
     if (result instanceof Error) throw result;
+    // An agent whose table was flushed a moment ago may have a lease.
+    if (result !== null && !isAgents(null))
+      await new Backstop({ cluster, agent, groups, onWeak }).lay(result);
     return result;
   } finally {
     shell.close();

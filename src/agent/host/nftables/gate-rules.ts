@@ -46,6 +46,13 @@ export interface TableParts {
   readonly chains: readonly string[];
 }
 
+/** A slot's timer, and how long it is to run. Unit: whole ms, at least 1. */
+export interface Timer {
+  readonly group: GroupResources;
+  readonly slot: Slot;
+  readonly forMs: number;
+}
+
 /** The table's name in each family. */
 export function tableName(cluster: string, agent: string): string {
   return `pointsman-${cluster}-${agent}`;
@@ -138,6 +145,19 @@ export class GateRules {
     return [...removals, ...this.#inet(null), ...this.#arp(), ...this.#netdev()].join("\n");
   }
 
+  /** Replaces the tables by ones that have nothing but the turn and these timers, and so stop no traffic. */
+  onlyTimers(turn: number, timers: readonly Timer[]): string {
+    const tables = this.families.map((family) => [
+      `table ${family} ${this.table} {`,
+      ...(family === "inet" ? [turnSet(turn)] : []),
+      ...timers
+        .filter(({ group }) => this.#families(group).includes(family))
+        .map(({ group, slot, forMs }) => timerSet(group.group, slot, `elements = ${timed(family, forMs)}; `)),
+      "}",
+    ]);
+    return [...removeTables(this.table), ...tables.flat()].join("\n");
+  }
+
   /** Replaces only the rules that say which sources always reach the fenced ports. */
   rewritePorts(): string {
     const fenced = this.groups.flatMap(({ group, ports }) => (ports === null ? [] : { group, ports }));
@@ -160,10 +180,9 @@ export class GateRules {
   arm(group: GroupResources, slot: Slot, forMs: number): string[] {
     return this.#families(group).flatMap((family) => {
       const set = `element ${family} ${this.table} ${leaseSet(group.group, slot)}`;
-      const keys = PROTOCOLS[family];
-      const timed = `{ ${keys.map((key) => `${key} timeout ${forMs}ms`).join(", ")} }`;
+      const add = `add ${set} ${timed(family, forMs)}`;
       // Adding an element that is there leaves its time as it was; deleting one that is not there fails.
-      return [`add ${set} ${timed}`, `delete ${set} { ${keys.join(", ")} }`, `add ${set} ${timed}`];
+      return [add, `delete ${set} ${braces(PROTOCOLS[family])}`, add];
     });
   }
 
@@ -222,9 +241,7 @@ export class GateRules {
   #sets(family: GateFamily): string[] {
     const groups = this.groups.filter((group) => this.#families(group).includes(family));
     return groups.flatMap((group) => [
-      ...([0, 1] as const).map(
-        (slot) => `  set ${leaseSet(group.group, slot)} { type ether_type; flags timeout; }`,
-      ),
+      ...([0, 1] as const).map((slot) => timerSet(group.group, slot)),
       ...this.#gateChains(group)
         .filter((one) => one.family === family)
         .map(({ chain, refusal }) => `  chain ${chain} { ${refusal.join("; ")}; }`),
@@ -238,7 +255,7 @@ export class GateRules {
     const cut = this.groups.flatMap((one) => portsCut(one, local));
     return [
       `table inet ${this.table} {`,
-      ...(turn === null ? [] : [`  set turn { type mark; elements = { ${turn} }; }`]),
+      ...(turn === null ? [] : [turnSet(turn)]),
       ...this.#sets("inet"),
       ...this.groups.flatMap(({ group, ports }) => (ports === null ? [] : portChains(group, ports))),
       // Before NAT, which containers use to publish ports; and after it on the way out.
@@ -300,6 +317,18 @@ function isAnnounced({ address, interface: device }: { address: string; interfac
 /** The set that is the timer of a slot. */
 export function leaseSet(group: string, slot: Slot): string {
   return `lease-${group}-${slot}`;
+}
+
+function turnSet(turn: number): string {
+  return `  set turn { type mark; elements = { ${turn} }; }`;
+}
+
+function timerSet(group: string, slot: Slot, elements = ""): string {
+  return `  set ${leaseSet(group, slot)} { type ether_type; flags timeout; ${elements}}`;
+}
+
+function timed(family: GateFamily, forMs: number): string {
+  return braces(PROTOCOLS[family].map((key) => `${key} timeout ${forMs}ms`));
 }
 
 function chain(name: string, hook: string, rules: readonly string[]): string {

@@ -13,15 +13,16 @@
  * A new process takes the turn first, so that no earlier one can change anything any more. Only then does it read which
  * gates are open, and it keeps the ones that it can adopt (adoption.ts).
  *
- * `nft flush ruleset`, which some hosts run whenever their firewall is restarted, removes our table too, and with it
- * what keeps a site from serving. So the table is checked every second. When its number is not ours, it is installed
- * again, and lets nothing in.
+ * `nft flush ruleset`, which some hosts run whenever their firewall is restarted, removes our table too, and saved
+ * rules bring back an old one. So the table is checked whenever any table is deleted, and every second. If its number
+ * is not ours, it is installed again as it was. Until then the backstop (../backstop) keeps out what the gate would.
  */
 import { randomInt } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { GroupResources } from "../../../config/host-config.js";
 import type { Slot } from "../../../core/agent/contract.js";
 import { isCrash, isTimeout, retryLost } from "../../../io/exec/kept-process.js";
+import { Backstop } from "../backstop/backstop.js";
 import { batches, type Enqueue, oneAtATime, type Waiting } from "../batches.js";
 import { firstLine, HostError } from "../host-error.js";
 import { hostMs } from "../route.js";
@@ -39,6 +40,7 @@ import {
 } from "./gate-rules.js";
 import { kernelWallMs } from "./kernel-clock.js";
 import { NftShell, oneLine } from "./nft-shell.js";
+import { TableWatch } from "./table-watch.js";
 
 /** How often the table is checked while nothing else happens. */
 const CHECK_MS = 1000;
@@ -46,8 +48,13 @@ const CHECK_MS = 1000;
 const TRIES = 3;
 /** The same for a check, whose failure the witnesses should hear of soon. */
 const CHECK_TRIES = 2;
+/** How often a change is repeated because the tables were lost. A restart of the firewall flushes twice. */
+const LOSSES_MAX = 5;
+/** For each attempt: the time that `nft` has to restore a timer, which is shorter by that much. Unit: ms. */
+const RESTORE_MS: readonly number[] = [50, 100, 200, 400, 800];
 /** The most groups in one transaction, so that a renewal never waits long for the one before. */
 const GROUPS_MAX = 50;
+const SLOTS: readonly Slot[] = [0, 1];
 const ALL_FEATURES: GateFeatures = { egress: true, time: true };
 /** These features only matter to a gate that opens. */
 export const FOR_SHUT: GateFeatures = { egress: false, time: false };
@@ -56,8 +63,10 @@ export interface GateOptions {
   readonly cluster: string;
   readonly agent: string;
   readonly groups: readonly GroupResources[];
-  /** All gates are shut, because the tables had to be installed again. */
+  /** The tables had to be installed again. */
   readonly onLost: (error: HostError) => void;
+  /** The backstop is incomplete. */
+  readonly onWeak?: (error: HostError) => void;
   /** Removes addresses of an earlier process whose gates are shut and about to go. If it rejects, the gates stay. */
   readonly clear?: (addresses: readonly GuardedAddress[]) => Promise<void>;
   /** The clock that `meta time` of nftables reads. Unit: ms since 1970. */
@@ -69,6 +78,12 @@ type GroupChange = (
   rules: GateRules,
   wallMs: () => number,
 ) => { readonly commands: readonly string[]; done(): void };
+
+/** When a slot's timer ends: at the earliest by `hostMs`, and by the wall clock. */
+interface Armed {
+  readonly untilMs: number;
+  readonly untilWallMs: number;
+}
 
 /** What a new process found. */
 export interface GateStart {
@@ -83,14 +98,17 @@ export interface GateStart {
 export class Gate {
   /** Why the last periodic check could neither read nor restore the table; null: it could. */
   failure: HostError | null = null;
+  readonly backstop: Backstop;
   #options: GateOptions;
   readonly #table: string;
   readonly #wallMs: () => number;
   readonly #shell = new NftShell();
   /** By group: the slot whose timer lets traffic in. */
   readonly #open = new Map<string, Slot>();
-  /** By group and slot: the wall-clock time at which the slot expires. */
-  readonly #until = new Map<string, number>();
+  /** By group and slot. */
+  readonly #armed = new Map<string, Armed>();
+  /** By group: whose new connections are held back, and until when (`hostMs`). */
+  readonly #heldBack = new Map<string, { readonly spared: Spared; readonly untilMs: number }>();
   /** The groups whose traffic passes without a lease, also when the tables are installed again. */
   #bypassed = new Set<string>();
   #features: GateFeatures | null = null;
@@ -103,11 +121,23 @@ export class Gate {
     GROUPS_MAX,
   );
   #checkTimer: NodeJS.Timeout | null = null;
+  /** Checks that queue up behind a slow `nft` would keep the renewals waiting, so those that wait are one. */
+  readonly #checkSoon = batches<void, void>(this.#enqueue, async (batch) => {
+    try {
+      await this.#check();
+      this.failure = null;
+    } catch (error) {
+      this.failure ??= error instanceof HostError ? error : refusedHost((error as Error).message);
+    }
+    for (const { resolve } of batch) resolve();
+  });
+  readonly #watch = new TableWatch(() => void this.#checkSoon());
 
   constructor(options: GateOptions) {
     this.#options = options;
     this.#table = tableName(options.cluster, options.agent);
     this.#wallMs = options.wallMs ?? kernelWallMs;
+    this.backstop = new Backstop({ ...options, onWeak: (error) => options.onWeak?.(error) });
   }
 
   /**
@@ -128,19 +158,22 @@ export class Gate {
    */
   async start(fresh: readonly string[] = []): Promise<GateStart> {
     this.#bypassed = new Set(fresh);
+    this.backstop.claim();
     const found = await this.#enqueue(() => this.#takeOver());
-    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    this.backstop.start(
+      new Map([
+        ...[...found.openGates].map(([group, { untilMs }]) => [group, untilMs] as const),
+        ...[...this.#bypassed].map((group) => [group, Number.POSITIVE_INFINITY] as const),
+      ]),
+    );
+    this.#stopChecking();
+    this.#watch.start();
     let isChecking = false;
     this.#checkTimer = setInterval(async () => {
-      // Checks that queue up behind a slow `nft` would keep the renewals waiting.
+      this.backstop.look();
       if (isChecking) return;
       isChecking = true;
-      try {
-        await this.#enqueue(() => this.#check());
-        this.failure = null;
-      } catch (error) {
-        this.failure ??= error instanceof HostError ? error : refusedHost((error as Error).message);
-      }
+      await this.#checkSoon();
       isChecking = false;
     }, CHECK_MS);
     return found;
@@ -152,9 +185,11 @@ export class Gate {
       try {
         // Such an agent can do its work without nftables.
         const turn = await this.#takeTurn().catch(() => null);
-        if (turn === null) return null;
-        await this.#survey();
-        await this.#ask(removeTables(this.#table).join("; "));
+        if (turn !== null) {
+          await this.#survey();
+          await this.#ask(removeTables(this.#table).join("; "));
+        }
+        await this.backstop.stop([]);
         return turn;
       } finally {
         this.#shell.close();
@@ -166,34 +201,38 @@ export class Gate {
   arm(group: GroupResources, slot: Slot, forMs: number): Promise<void> {
     return this.#changeGroup((rules, wallMs) => {
       const isOpen = this.#open.get(group.group) === slot;
-      const until = wallMs() + forMs;
+      const armed = { untilMs: hostMs() + forMs, untilWallMs: wallMs() + forMs };
       return {
         commands: [...(isOpen ? rules.shut(group) : []), ...rules.arm(group, slot, Math.floor(forMs))],
         done: () => {
           if (isOpen) this.#open.delete(group.group);
-          this.#until.set(`${group.group} ${slot}`, until);
+          this.#armed.set(`${group.group} ${slot}`, armed);
         },
       };
     });
   }
 
   /** Lets traffic in while the timer of this slot runs, ignoring the other slot. */
-  open(group: GroupResources, slot: Slot): Promise<void> {
+  async open(group: GroupResources, slot: Slot): Promise<void> {
+    const { untilMs = 0, untilWallMs = 0 } = this.#armed.get(`${group.group} ${slot}`) ?? {};
+    await this.backstop.pass(group.group, untilMs);
     return this.#changeGroup((rules) => {
       this.#bypassed.delete(group.group);
       return {
-        commands: rules.open(group, slot, this.#until.get(`${group.group} ${slot}`) ?? 0),
+        commands: rules.open(group, slot, untilWallMs),
         done: () => this.#open.set(group.group, slot),
       };
     });
   }
 
   /** Lets everything in, until the next `open` or `shut`. */
-  bypass({ group }: GroupResources): Promise<void> {
+  async bypass({ group }: GroupResources): Promise<void> {
+    await this.backstop.pass(group, Number.POSITIVE_INFINITY);
     return this.#enqueue(async () => {
       if (this.isBypassed(group)) return;
       await this.#change(this.#installed().bypass(new Set([group])));
       this.#bypassed.add(group);
+      this.#open.delete(group);
     });
   }
 
@@ -201,7 +240,7 @@ export class Gate {
   holdBack(group: GroupResources, spared: Spared, forMs: number): Promise<void> {
     return this.#changeGroup((rules) => ({
       commands: holdBack(rules, group, spared, forMs),
-      done: () => {},
+      done: () => this.#heldBack.set(group.group, { spared, untilMs: hostMs() + forMs }),
     }));
   }
 
@@ -213,6 +252,7 @@ export class Gate {
       const rules = new GateRules(this.#table, groups, this.#rules.features);
       await this.#change([oneLine(`${rules.rewritePorts()}\n${rules.sign(fingerprints(rules))}`)]);
       this.#rules = rules;
+      this.backstop.updateAllowed(groups);
     });
   }
 
@@ -222,13 +262,16 @@ export class Gate {
 
   /** Lets nothing in, and ends both timers. */
   shut(group: GroupResources): Promise<void> {
-    return this.#changeGroup((rules) => {
+    const shutting = this.#changeGroup((rules) => {
       this.#bypassed.delete(group.group);
+      for (const slot of SLOTS) this.#armed.delete(`${group.group} ${slot}`);
       return {
         commands: [...rules.shut(group), ...rules.disarm(group)],
         done: () => this.#open.delete(group.group),
       };
     });
+    // Afterwards, because the gate may refuse a client whom the backstop would only keep waiting.
+    return shutting.finally(() => this.backstop.shut(group.group));
   }
 
   /**
@@ -236,19 +279,16 @@ export class Gate {
    * serve. So does everything while an address of ours could not be removed (`isTidy` false).
    */
   async stop(isTidy: boolean): Promise<void> {
-    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    this.#stopChecking();
     await this.#enqueue(async () => {
-      const fenced = this.#options.groups.filter(
-        ({ group, ports }) => ports !== null && !this.isBypassed(group),
-      );
+      const gated = this.#options.groups.filter(({ group }) => !this.isBypassed(group));
+      const fenced = gated.flatMap((group) => (group.ports === null ? [] : { ...group, addresses: [] }));
       try {
-        if (this.#rules === null || !isTidy) return;
+        if (this.#rules === null) return;
+        await this.backstop.stop(isTidy ? fenced : gated);
+        if (!isTidy) return;
         if (fenced.length === 0) await this.#ask(removeTables(this.#table).join("; "));
-        else
-          await this.#install(
-            { ...this.#rules.features, ...FOR_SHUT },
-            fenced.map((group) => ({ ...group, addresses: [] })),
-          );
+        else await this.#install({ ...this.#rules.features, ...FOR_SHUT }, fenced);
       } finally {
         this.#shell.close();
       }
@@ -257,12 +297,19 @@ export class Gate {
 
   /** Finishes the queued changes and leaves the tables as they are. Returns the turn that they have now. */
   leave(): Promise<number> {
-    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    this.#stopChecking();
     return this.#enqueue(async () => {
+      this.backstop.leave();
       this.#rules = null;
       this.#shell.close();
       return this.#turn;
     });
+  }
+
+  #stopChecking(): void {
+    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    this.#checkTimer = null;
+    this.#watch.stop();
   }
 
   async #probe(): Promise<GateFeatures> {
@@ -279,6 +326,7 @@ export class Gate {
     if (features === null) return { features: await this.#installAll(), turn, openGates: new Map() };
     for (const [name, { opening }] of listing.groups)
       if (opening !== null) this.#open.set(name, opening.slot);
+    for (const [name, adopted] of openGates) this.#armed.set(`${name} ${adopted.slot}`, adopted);
     return { features, turn, openGates };
   }
 
@@ -399,8 +447,18 @@ export class Gate {
 
   /** Runs one transaction, in order or not at all. */
   async #change(commands: readonly string[]): Promise<void> {
+    for (let losses = 1; !(await this.#changeTurn(this.#turn, commands)); losses++) {
+      // While the tables are being taken over, the commands depend on what was found in them.
+      const mayRepeat = this.#rules !== null && losses <= LOSSES_MAX;
+      const error = await this.#reinstall();
+      if (!mayRepeat) throw error;
+    }
+  }
+
+  /** Runs one transaction if the tables have that turn. False: they have another one, or are gone. */
+  async #changeTurn(turn: number, commands: readonly string[]): Promise<boolean> {
     const next = randomTurn();
-    const line = [...this.#turnChange(this.#turn, next), ...commands].join("; ");
+    const line = [...this.#turnChange(turn, next), ...commands].join("; ");
     let lost: unknown;
     for (let attempt = 0; attempt < TRIES; attempt++) {
       let answer: string;
@@ -414,9 +472,9 @@ export class Gate {
       const found = turnIn(answer);
       if (found === next) {
         this.#turn = next;
-        return;
+        return true;
       }
-      if (found !== this.#turn) throw await this.#reinstall();
+      if (found !== turn) return false;
       const message = `nftables refused a change of table ${this.#table}: ${firstLine(answer)}`;
       throw new HostError("hands_gate_refused", message);
     }
@@ -445,14 +503,69 @@ export class Gate {
   }
 
   async #reinstall(): Promise<HostError> {
-    this.#open.clear();
+    const isRestored = this.#rules !== null && (await this.#restore(this.#rules).catch(() => false));
     const error = new HostError(
       "hands_gate_lost",
-      `somebody else changed or removed the table inet ${this.#table}. It is installed again, and blocks until the next lease. Does a second agent run under this name, or does a restart of the firewall flush all rules?`,
+      `somebody else changed or removed the table inet ${this.#table}, as a restart of the firewall may. It is installed again${isRestored ? "" : ", and blocks until the next lease"}`,
     );
     this.#options.onLost(error);
+    // The watch may have missed this because it has ended.
+    if (this.#checkTimer !== null) this.#watch.start();
+    if (isRestored) return error;
+    this.#open.clear();
+    this.#armed.clear();
     await this.#installAll();
     return error;
+  }
+
+  /**
+   * Installs the tables as they were, without refusing a client of an open gate. False: that has not succeeded.
+   *
+   * A timer that is set to what is left of a lease runs too long if `nft` is late. So the timers are started first, a
+   * little short, and the rules that use them follow only if the answer has come within that margin.
+   */
+  async #restore(rules: GateRules): Promise<boolean> {
+    for (const marginMs of RESTORE_MS) {
+      const listed = await this.#ask(this.#turnQuery());
+      const found = /^\s*elements = \{ (0x[0-9a-f]+)/m.exec(listed)?.[1];
+      const [turn, byMs] = [randomTurn(), hostMs() + marginMs];
+      const timers = rules.groups.flatMap((group) =>
+        SLOTS.flatMap((slot) => {
+          const forMs = Math.floor((this.#armed.get(`${group.group} ${slot}`)?.untilMs ?? 0) - byMs);
+          return forMs > 0 ? { group, slot, forMs } : [];
+        }),
+      );
+      // Tables without rules stop nothing, so this must fail if it runs after any later change.
+      const isUnchanged =
+        found === undefined
+          ? `create table inet ${this.#table}`
+          : `delete element inet ${this.#table} turn { ${found} }`;
+      const line = oneLine(`${isUnchanged}\n${rules.onlyTimers(turn, timers)}`);
+      if (turnIn(await this.#shell.transact(line, this.#turnQuery())) !== turn) continue;
+      if (timers.length > 0 && hostMs() > byMs) continue;
+      if (await this.#changeTurn(turn, [oneLine(this.#presentRules(rules).join("\n"))])) return true;
+    }
+    return false;
+  }
+
+  /** All chains, with each gate as it is now. */
+  #presentRules(rules: GateRules): string[] {
+    const ofGroups = rules.groups.flatMap((group) => {
+      const slot = this.#open.get(group.group);
+      const armed = this.#armed.get(`${group.group} ${slot}`);
+      const held = this.#heldBack.get(group.group);
+      const heldMs = Math.floor((held?.untilMs ?? 0) - hostMs());
+      return [
+        ...(slot === undefined || armed === undefined ? [] : rules.open(group, slot, armed.untilWallMs)),
+        ...(held === undefined || heldMs <= 0 ? [] : holdBack(rules, group, held.spared, heldMs)),
+      ];
+    });
+    return [
+      rules.rewrite([], []),
+      rules.sign(fingerprints(rules)),
+      ...ofGroups,
+      ...rules.bypass(this.#bypassed),
+    ];
   }
 }
 

@@ -166,15 +166,15 @@ test("a change that was sent before another one, and arrives after it, changes n
   assert.doesNotMatch(rules(), /timeout 1h/);
 });
 
-test("a table that somebody flushed is laid anew, shut, and said so", { skip }, async (t) => {
+test("a table that somebody flushed is laid anew, as it was, and said so", { skip }, async (t) => {
   const host = await begin(t);
   await host.serve({ forMs: LONG_MS });
   segment.run(1, "nft", ["flush", "ruleset"]);
   await until("the table is back", () => rules().includes("chain gate-web"));
-  assert.ok(!answers(V4), "what was open is not believed");
+  assert.ok(passes() && answers(V4), "the lease goes on");
   await until("it is said", () => host.problems.some(({ code }) => code === "hands_gate_lost"));
   await host.serve({ slot: 1, forMs: LONG_MS, fresh: false });
-  assert.ok(answers(V4), "and the next lease opens again");
+  assert.ok(answers(V4), "and so does the next one");
 });
 
 test("nothing of ours is left on a host whose agent has stopped, nor what a killed one left behind a shut gate", {

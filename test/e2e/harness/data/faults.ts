@@ -49,7 +49,7 @@ export async function powerOff(scene: DataScene, site: HostName, host = scene.on
   );
   writeFileSync(host.outside("/run/boot_id"), `${randomUUID()}\n`);
   const script = `ip address flush to ${VIP}/32; nft list tables | grep pointsman | sed 's/^/delete /' | nft -f -
-    rm -rf /run/pointsman*; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id`;
+    ip xfrm policy flush; rm -rf /run/pointsman*; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id`;
   await host.run(["sh", "-ec", script]);
 }
 

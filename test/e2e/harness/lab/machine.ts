@@ -57,6 +57,7 @@ export class Machine extends Systemd {
       if (at === 0) this.#ip(number, `route add default via ${routerOf(address)}`);
     }
     this.#net.run(number, "nft", ["flush", "ruleset"]);
+    this.#net.run(number, "ip", ["xfrm", "policy", "flush"]);
     await this.boot();
     this.#isConnected = true;
     const enter = `exec env -i PATH=${PATH} HOME=/root TERM="$TERM" nsenter ${this.entering.join(" ")} bash "$@"`;

@@ -1,7 +1,7 @@
 /** The sockets at which other hosts can reach a server here. It only reads /proc/net, so it is cheap to repeat. */
 import { open, readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Port } from "../../config/ports.js";
+import type { Port } from "../../config/host-config.js";
 
 export interface PublicSocket extends Port {
   readonly inode: string;
