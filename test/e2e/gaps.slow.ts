@@ -16,7 +16,7 @@ import { other } from "./harness/tickets/acts.js";
 import { HOST, type HostName } from "./harness/tickets/network.js";
 import { type SceneOptions, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
-import { clockMs, FROM_WALL_MS, PORT } from "./harness/tickets/watched.js";
+import { clockMs, FROM_WALL_MS, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
 
 /**
  * A drain or a promotion takes so long that a gap which counts either wrongly stands out from any delay of a busy
@@ -89,7 +89,7 @@ const DRILLS: Record<string, SceneOptions> = {
   "gated ports": {
     ...PLAIN,
     address: "own",
-    holds: () => ({ ports: { tcp: PORT, refuse: "reset" } }),
+    holds: () => ({ ports: { tcp: PORT, open: HTTP_PORT, refuse: "reset" } }),
     http: true,
   },
 };

@@ -196,7 +196,7 @@ const GUARDED_PORT = {
   port: HTTP_PORT,
   setUp: async (on: Deployment): Promise<void> => {
     for (const host of HOSTS) {
-      editAgentFile(on.host(host), { groups: { [GROUP]: { ports: { tcp: PORT } } } });
+      editAgentFile(on.host(host), { groups: { [GROUP]: { ports: { tcp: PORT, open: HTTP_PORT } } } });
       await on.service(host).start();
     }
   },

@@ -124,8 +124,8 @@ test(
 
           const first = c.type("pointsman invite agent --site a");
           const asked = await type(a, await invitationOf(first), "8443").succeeds();
-          assert.match(asked, /listens on:\n +8443 of proxy.service\n +9100 of exporter.service\nWhich/);
-          assert.match(asked, /6380 of redis-server.service stays open, because replication/);
+          assert.match(asked, /listens on:\n +8443 \(proxy.service\)\n +9100 \(exporter.service\)\nWhich/);
+          assert.match(asked, /replication may use them:\n +6380 \(redis-server.service\)/);
           assert.deepEqual(portsOf(a, "shop"), {
             tcp: [8080, 8443],
             assumed: [80, 443, "443/udp", "7000/udp", 8081, 9443],
@@ -139,7 +139,7 @@ test(
           await answered({ b: "9200" });
           assert.match(
             await b.run(`${line} </dev/null`),
-            /9200 of extra.service stays open, because there is no terminal/,
+            /there is no terminal.*:\n +9200 \(extra.service\)/,
           );
           await Promise.all([first.succeeds(), late.succeeds()]);
           assert.deepEqual(portsOf(b, "shop"), portsOf(a, "shop"));

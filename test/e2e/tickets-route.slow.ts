@@ -13,6 +13,7 @@ import { type ActReport, serviceKilled, switchedOver } from "./harness/tickets/a
 import { HOST, TicketsNetwork } from "./harness/tickets/network.js";
 import { type SceneOptions, skipTickets, type TicketsScene, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { HTTP_PORT } from "./harness/tickets/watched.js";
 
 const HELPER = fileURLToPath(new URL("../../src/agent/host/bgp/exabgp-helper.js", import.meta.url));
 const ROUTED = "10.50.0.1";
@@ -102,7 +103,7 @@ test("ports of the hosts' own addresses answer where the ticket is, held by agen
     agentsInside: true,
     address: "own",
     // The witnesses probe the service over their own network, whoever is primary.
-    holds: () => ({ ports: { tcp: 80, allow: "10.0.0.0/16", refuse: "reset" } }),
+    holds: () => ({ ports: { tcp: 80, open: HTTP_PORT, allow: "10.0.0.0/16", refuse: "reset" } }),
   };
   await moves(t, options, [
     ["a switchover", switchedOver],

@@ -84,9 +84,16 @@ export function unfencedOf(
     own.has(one.owner) && !(foreign.has(one.owner) && covers(theirOpen, one));
   const virtual = host.groups.flatMap(({ addresses }) => addresses.map(({ address }) => plain(address)));
   const managed = host.groups.flatMap(databasePorts);
-  // On a host with a virtual address, a web server may be there for that.
+  const units = new Set<string | null>(
+    host.groups.flatMap(({ services = [] }) => services.map(({ unit }) => unit)),
+  );
+  // A managed unit runs at no standby. On a host with a virtual address, a web server may be there for that.
   const isInFront = (one: Listener): boolean =>
-    isWeb(one) && !foreign.has(one.owner) && !covers(theirOpen, one) && virtual.length === 0;
+    isWeb(one) &&
+    !foreign.has(one.owner) &&
+    !units.has(one.owner) &&
+    !covers(theirOpen, one) &&
+    virtual.length === 0;
   return listeners.filter(
     (one) =>
       (isOwn(one) || isInFront(one)) &&

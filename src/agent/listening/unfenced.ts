@@ -8,6 +8,7 @@ import { formatRanges, namedPorts, rangeOf } from "../../config/ports.js";
 import { PORT_UNFENCED } from "../../core/model/status/readiness.js";
 import type { GroupFault } from "../host/preflight-checks.js";
 import { type PublicSocket, publicSockets } from "../host/public-sockets.js";
+import { hasSystemd } from "../host/systemd/systemctl.js";
 import { findOwners, type Listener } from "./owners.js";
 import { type HostPorts, unfencedOf } from "./service-ports.js";
 
@@ -47,7 +48,8 @@ export function unfencedFaults(host: Host, listeners: readonly Listener[]): Grou
     const numbers = [...new Set(own.map(({ port }) => port))].slice(0, PORTS_MAX);
     const ports = own.filter(({ port }) => numbers.includes(port)).map(rangeOf);
     const owner = (first.owner ?? "a program").slice(0, 50);
-    const message = `${owner} listens on port ${formatRanges(ports)}, which stays open at a standby. Under groups.${group}.ports in ${host.file ?? "this agent's file"}, ${fencingLines(fence, ports)}, or if that is intended, ${lineWith("open", fence.open ?? [], ports)}; then \`systemctl reload pointsman-agent\``;
+    const reload = hasSystemd() ? "systemctl reload pointsman-agent" : "pointsman agent reload";
+    const message = `${owner} listens on port ${formatRanges(ports)}, which stays open at a standby. Under groups.${group}.ports in ${host.file ?? "this agent's file"}, ${fencingLines(fence, ports)}, or if that is intended, ${lineWith("open", fence.open ?? [], ports)}; then \`${reload}\``;
     return { group, code: PORT_UNFENCED, message, blocks: false };
   });
 }

@@ -68,20 +68,20 @@ export class PortFencer {
     const fenced = [...named, ...plan.assumed];
     const mustAdmit = plan.hasDatabase || (await ownHosts(byPorts?.known?.allow ?? [])).length > 0;
 
-    const say = (ports: readonly PortRange[], what: string): void => {
-      if (ports.length > 0) this.#note(`Port ${describe(ports, scene.listeners)} ${what}.`);
+    const say = (ports: readonly PortRange[], heading: string): void => {
+      if (ports.length > 0) this.#note(tableOf(heading, ports, scene.listeners));
     };
-    say(fenced, `will answer the clients of ${group} only while site ${offer.site} is primary`);
-    say(plan.refused, "stays open: SSH and Pointsman's own ports are never fenced");
-    say(plan.replicating, "stays open, because replication may use it");
+    say(fenced, `These ports will answer the clients of ${group} only while site ${offer.site} is primary`);
+    say(plan.refused, "These stay open, because SSH and Pointsman are never fenced");
+    say(plan.replicating, "These stay open, because replication may use them");
     say(
       open.filter((one) => !overlaps(plan.replicating, one)),
-      "stays open at a standby too",
+      "These stay open at a standby too",
     );
     if (chosen === null)
       say(
         left.map(rangeOf),
-        `stays open, because there is no terminal to ask. If clients of ${group} use it, add it to groups.${group}.ports in ${file}, and reload the agent`,
+        `These stay open, because there is no terminal to ask. If clients of ${group} use one, add it to groups.${group}.ports in ${file}, and reload the agent`,
       );
     if (mustAdmit)
       this.#note(
@@ -181,7 +181,7 @@ export class PortFencer {
     if (others.length === 0) return [];
     if (!process.stdin.isTTY) return null;
     const offered = distinct(others.map(rangeOf));
-    this.#note(["This host also listens on:", ...offered.map((one) => describe([one], others))].join("\n  "));
+    this.#note(tableOf("This host also listens on", offered, others));
     const parse = (text: string): PortRange[] => {
       if (text === "all" || text === "none") return text === "all" ? offered : [];
       return text
@@ -242,17 +242,17 @@ export class PortFencer {
   }
 }
 
-/** Such as "80, 443 of nginx.service and 443/udp". */
-function describe(ports: readonly PortRange[], listeners: readonly Listener[]): string {
+/** A row for each owner. */
+function tableOf(heading: string, ports: readonly PortRange[], listeners: readonly Listener[]): string {
   const byOwner = new Map<string | null, PortRange[]>();
   for (const port of distinct(ports)) {
     const owner = listeners.find((one) => covers([port], one))?.owner ?? null;
     byOwner.set(owner, [...(byOwner.get(owner) ?? []), port]);
   }
-  return [...byOwner]
-    .sort(([one], [other]) => Number(one === null) - Number(other === null))
-    .map(([owner, own]) => `${formatRanges(own)}${owner === null ? "" : ` of ${owner}`}`)
-    .join(" and ");
+  const rows = [...byOwner].map(
+    ([owner, own]) => `  ${formatRanges(own)}${owner === null ? "" : ` (${owner})`}`,
+  );
+  return [`${heading}:`, ...rows].join("\n");
 }
 
 async function otherAddresses(hosts: readonly string[]): Promise<string[]> {

@@ -78,7 +78,7 @@ test("a later listener of a fenced program is reported with the line that mends 
   await app("8443 8443/udp");
   assert.match(
     await said(),
-    /^port_unfenced: app \(process \d+\) listens on port 8443, 8443\/udp, .* groups.shop.ports in \/etc\/pointsman\/agent.yaml, write `tcp: \[8080, 8443\]` and write `udp: \[8443\]`, .* write `open: \[8443, 8443\/udp\]`; then `systemctl reload pointsman-agent`$/,
+    /^port_unfenced: app \(process \d+\) listens on port 8443, 8443\/udp, .* groups.shop.ports in \/etc\/pointsman\/agent.yaml, write `tcp: \[8080, 8443\]` and write `udp: \[8443\]`, .* write `open: \[8443, 8443\/udp\]`; then `.*reload.*`$/,
   );
   assert.equal(await agent({ tcp: [8080, 8443], udp: [8443] })(), "");
   assert.equal(await agent({ tcp: [8080], open: [8443, "8443/udp"] })(), "");

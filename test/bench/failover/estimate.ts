@@ -86,7 +86,10 @@ async function withCluster<T>(setup: SetupName, body: (scene: TicketsScene) => P
       others: 1,
       delayMs: DELAY_MS,
       withoutAgents: setup === "dns",
-      ...(setup !== "address" && { address: "own", holds: () => ({ ports: { tcp: [PORT] } }) }),
+      ...(setup !== "address" && {
+        address: "own",
+        holds: () => ({ ports: { tcp: [PORT], open: [HTTP_PORT] } }),
+      }),
     });
     return await body(scene);
   } finally {

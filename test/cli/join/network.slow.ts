@@ -217,6 +217,29 @@ test("a standby refuses clients at once, while witnesses see it up and the prima
   assert.equal(busy.exitCode, null);
 });
 
+test("a fenced database admits the other site, and a port that it is connected to stays open", {
+  skip,
+}, async (t) => {
+  const { net, invite, obey, sh, fileOf } = await machines(t, "10.0.1.1");
+  const node = (machine: number, script: string) =>
+    net.spawn(machine, process.execPath, ["-e", script], { stdio: "ignore" });
+  node(2, "for (const port of [8080, 5432, 8081, 25672]) net.createServer().listen(port)");
+  await until("it listens", () => sh(2, "ss -ltn").includes(":25672"));
+  node(1, 'net.connect(25672, "10.0.2.1")');
+  await until("it replicates", () => sh(2, "ss -tn state established").includes(":25672"));
+  const joining = (await invite("agent shop --site b --ports 5432,5060/udp --open 443/udp"))(2);
+  await obey(2, joining);
+  assert.match(succeeded(await joining.done), /replication is never blocked, 10.0.1.1 may always connect/);
+  assert.deepEqual(fileOf("2/agent.yaml").groups.shop.ports, {
+    tcp: [5432, 8080],
+    udp: [5060],
+    assumed: [80, 443, 8081],
+    open: ["443/udp", 25672],
+    allow: ["witnesses", "10.0.1.1"],
+    refuse: "reset",
+  });
+});
+
 test("a host whose kernel cannot reject still joins, and drops instead", { skip }, async (t) => {
   const { folder, invite, obey, sh, fileOf } = await machines(t, "10.0.1.1");
   const nft = sh(2, "command -v nft").trim();

@@ -221,6 +221,17 @@ groups:
     assert.match((await run(["invite", "agent", "--ports", bad])).stderr, /such as 80,443,443\/udp/);
 });
 
+test("a web server that runs only at the primary needs no fence", () => {
+  const faults = (shop: object): number => {
+    const scene = sceneOf({ "app.service": "8080", "nginx.service": "80" }, { shop });
+    return unfencedFaults(scene, scene.listeners).length;
+  };
+  assert.deepEqual(
+    [{}, { services: "nginx" }].map((more) => faults({ ports: { tcp: 8080 }, ...more })),
+    [1, 0],
+  );
+});
+
 test("a port cannot be both fenced and open", () => {
   const read = fileWith({ shop: { ports: { tcp: 8080, assumed: "443/udp", open: [443, "400-500/udp"] } } });
   assert.match(JSON.stringify(read), /"errors":\[\{[^}]*is also fenced[^}]*\}\]/);

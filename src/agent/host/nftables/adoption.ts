@@ -65,15 +65,9 @@ export function isBuiltFrom({ fingerprints: found, tables }: GateListing, rules:
   );
 }
 
-/**
- * The list of ports may change under an open gate, because the new rules keep its timer. 0.5.0 knows only the
- * fingerprint that has the list.
- */
+/** Ports may change under an open gate, because the new rules keep its timer. 0.5.0 knows only the first of these. */
 function groupFingerprints(group: GroupResources): string[] {
-  const { ports } = group;
-  return (ports === null ? [group] : [group, { ...group, ports: { ...ports, ports: [] } }]).map(
-    groupFingerprint,
-  );
+  return (group.ports === null ? [group] : [group, { ...group, ports: null }]).map(groupFingerprint);
 }
 
 /** Hooks, watches and `allow` can change while the group serves. A change here shuts gates on upgrade. */

@@ -7,6 +7,7 @@ import { isWeb } from "../../../agent/listening/service-ports.js";
 import type { AgentConfig } from "../../../config/agent-file.js";
 import type { GroupPorts } from "../../../config/endpoints.js";
 import type { GroupResources } from "../../../config/host-config.js";
+import { namedPorts } from "../../../config/ports.js";
 import type { WitnessConfig } from "../../../core/model/config.js";
 import { addressesOf } from "../../../io/net/addresses-of.js";
 import { isLoopback } from "../../../io/tls/warnings.js";
@@ -70,7 +71,13 @@ function servicePorts(resources: GroupResources, site: string, checked: readonly
       // The traffic for an address on `lo` arrives elsewhere.
       return [{ protocol: usesUdp ? "udp" : "tcp", port, users, ...(device !== "lo" && { device }) }];
     }),
-    ...(ports?.ports ?? []).map(({ protocol, from, to }) => ({ protocol, port: from, lastPort: to, users })),
+    // Nobody has said that clients need the assumed ports, so the firewall may block them on purpose.
+    ...(ports === null ? [] : namedPorts(ports)).map(({ protocol, from, to }) => ({
+      protocol,
+      port: from,
+      lastPort: to,
+      users,
+    })),
     ...databasePorts(resources, site).map(
       (port): Inbound => ({ protocol: "tcp", port, users: `the clients and standbys of ${group}` }),
     ),

@@ -185,7 +185,8 @@ test("a changed or removed group is shut and loses its addresses, while the othe
 
   const ports = { ports: [{ protocol: "tcp", from: 80, to: 80 }], allow: [], refuse: "reset" } as const;
   const third = await start([WEB, { ...at("db", "10.77.0.61"), ports }]);
-  assert.deepEqual(Object.keys(third.openGates), ["web"], "ports count too");
+  assert.deepEqual(Object.keys(third.openGates).sort(), ["db", "web"], "ports do not count");
+  assert.ok(answers("10.77.0.61"));
   assert.ok((third.openGates["web"]?.leftMs ?? before) < before, "its timer was never set again");
 
   await start([]);
@@ -193,7 +194,7 @@ test("a changed or removed group is shut and loses its addresses, while the othe
   assert.doesNotMatch(addresses(), /10\.77\.0\.5/);
 });
 
-test("a group's list of ports changes without shutting its gate", { skip }, async (t) => {
+test("a group's ports change, or all go, without shutting its gate", { skip }, async (t) => {
   const { start, nft } = scene(t);
   const fencing = (...numbers: number[]): GroupResources => {
     const ports = numbers.map((port) => ({ protocol: "tcp" as const, from: port, to: port }));
@@ -203,6 +204,8 @@ test("a group's list of ports changes without shutting its gate", { skip }, asyn
   assert.deepEqual(Object.keys((await start([fencing(443, 8080)])).openGates), ["web"]);
   assert.match(nft(`list chain inet ${TABLE} arrive`), /tcp dport \{ 443, 8080 \}/);
   assert.match(nft(`list chain inet ${TABLE} cut-web`), /@lease-web-\d .*return/);
+  assert.deepEqual(Object.keys((await start([at("web")])).openGates), ["web"]);
+  assert.doesNotMatch(nft("list ruleset"), /dport|cut-web/);
 });
 
 test("a table without fingerprints opens no gate, and its addresses are removed", {
