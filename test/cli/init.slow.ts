@@ -208,6 +208,16 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     }
   });
 
+  test("makes no CA on a host of the service, unless told where to keep it", async () => {
+    const files =
+      "pointsman init 10.0.1.9/24 --witnesses 127.0.0.2,127.0.0.3,127.0.0.4 --serving 10.0.1.1 --standby 127.0.0.3 --check 80 --despite-checks --out own";
+    assert.match((await sh(files)).output, /must not keep the CA's key/);
+    assert.equal((await sh(`${files} --dir stick`)).exit, 0);
+    assert.match((await sh("pointsman tls init own/pointsman.yaml")).output, /must not keep the CA's key/);
+    const hasKey = (folder: string): boolean => existsSync(join(directory, folder, "ca.key"));
+    assert.deepEqual(["stick", "own/pointsman-tls", "pointsman-tls"].map(hasKey), [true, false, false]);
+  });
+
   test("at a terminal: asks again, survives an interruption, and leaves an observing cluster without a warning", async () => {
     const typed = spawn("script", "-qec", "umask 077; pointsman init", "/dev/null");
     const answers = [
@@ -254,7 +264,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     assert.equal(again.exit, 0, again.output);
     assert.match(again.output, /invite witness --site b.*invite agent --site a.*invite agent --site b/s);
     assert.match(readFileSync(etc("pointsman.yaml"), "utf8"), /agent: \{ requests: 2s, stop: 20s \}/);
-    assert.match((await sh("pointsman config history")).output, /changed with `pointsman config apply`/);
+    assert.match((await sh("pointsman config history")).output, /version 1 is in force/);
     const check = await sh("pointsman config check /etc/pointsman/pointsman.yaml --witness w-a --json");
     const { errors, warnings } = JSON.parse(check.output);
     assert.deepEqual([errors, warnings], [[], []]);

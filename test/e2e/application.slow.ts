@@ -125,6 +125,14 @@ async function play(t: TestContext, lab: Lab) {
     await scene.isWholeAt(a);
     await c.type("pointsman status --check").succeeds();
     assert.doesNotMatch(await b.run("pointsman agent check"), /cron/);
+    for (const host of [a, b]) {
+      await host.run("! find /etc /root -name ca.key | grep pointsman");
+      // A further address makes the tie-breaker a stranger.
+      const connect = (from: string): string =>
+        `curl -sm 2 -o /dev/null -w '%{num_connects}' --interface ${from} ${MACHINES[host.name][0]}:5432 || :`;
+      await c.run("ip address replace 10.3.0.99/24 dev eth0");
+      assert.deepEqual([await c.run(connect(MACHINES.c[0])), await c.run(connect("10.3.0.99"))], ["1", "0"]);
+    }
   });
   const overlaps = new Set<string>();
   setInterval(() => {

@@ -44,8 +44,10 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
     )
     .argument("<file>", "the configuration file")
     .addOption(adminOption(user))
-    .action(async (file: string, options: FolderOptions & { admin: string }) => {
+    .action(async (file: string, options: FolderOptions & { admin: string }, command: Command) => {
       const config = await loadConfigOrThrow(file);
+      if (command.getOptionValueSource("dir") === "default")
+        (await import("../setup/ca-place.js")).refuseCheckedHost(config);
       print(
         await (await folder()).createFolder(options.dir, config, options.admin),
         options,

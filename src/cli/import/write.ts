@@ -66,7 +66,7 @@ export async function writeImported(
     ),
   ];
   const last = [
-    `Make the certificates, and copy them as it says: pointsman tls init ${configFile}`,
+    `On a computer that serves nothing, make the certificates, and copy them as it says: pointsman tls init ${configFile}`,
     "Run the commands below. Each group only observes: nothing is blocked or moved before `pointsman enable GROUP`.",
     `When the agents hold the lease after that, add the lines of ${additions} to keepalived.conf on every host.`,
   ];

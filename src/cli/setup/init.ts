@@ -65,7 +65,7 @@ export async function writeDeployment(
     if (one.kind !== "witness") return lines;
     if (keyFile !== undefined)
       lines.push(
-        `ssh ${target} 'umask 077 && cat > ${KEY_PATH} && chown ${SERVICE_USER} ${KEY_PATH}' < ${shellWord(keyFile)}`,
+        `ssh ${target} 'umask 077 && cat > ${KEY_PATH} && chown ${SERVICE_USER} ${KEY_PATH}' < ${shellWord(keyFile.replace(`${process.cwd()}/`, ""))}`,
       );
     return [...lines, witnessLine(out, one.name, target)];
   };
