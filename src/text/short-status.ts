@@ -40,13 +40,14 @@ import { countLines, headlineOutcomes, headlines, primaryLines } from "./summary
 import { indent } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
-import { clusterWarnings, groupWarnings } from "./warnings.js";
+import { clusterWarnings, groupWarnings, unstatedFenceLines } from "./warnings.js";
 import { plural, span } from "./words.js";
 
 /** Cautions are permanent, so each gets at most one line. */
 const CAUTIONS: Readonly<Record<string, string>> = {
   failsafe_always: "a lost site fails over only once it is known to be powered off",
   cold_standby: "only a drill shows that the standby would start",
+  address_is_source: "a host sends from the virtual address, which ends at `enable`",
   primary_unseen: "only monitors watch the primary",
   agent_in_witness: "stopping a witness also stops the agent that runs inside it",
 };
@@ -105,6 +106,7 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
     fields.join("   "),
     ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
     ...(tls?.mode === "off" ? tlsLines(tls, paint) : []),
+    ...unstatedFenceLines(status).map((line) => paint.yellow(`! ${line}`)),
   ];
 }
 

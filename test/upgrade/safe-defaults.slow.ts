@@ -182,7 +182,7 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
         );
         await host.run(`rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
           pg_createcluster 15 main -- -N
-          echo "listen_addresses = '*'" >> /etc/postgresql/15/main/postgresql.conf
+          echo "listen_addresses = 'localhost,${addressOf(host === a ? "a" : "b")},${VIP}'" >> /etc/postgresql/15/main/postgresql.conf
           echo 'host postgres app 10.9.0.0/16 trust' >> /etc/postgresql/15/main/pg_hba.conf
           systemctl enable --now ${DB_UNIT}`);
       }
@@ -234,10 +234,6 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
         await load.served(primary);
       }
     });
-    await act(t, "the changelog's steps leave nothing to report", async () => {
-      await c.shows("status --check", /^POINTSMAN OK/);
-      for (const host of [a, b]) await host.run("pointsman agent check");
-    });
     await act(t, "only the reboots moved it, and no acknowledged write is lost", async () => {
       await load.finish();
       assert.equal(turnsOf(load.requests).join(""), "aba");
@@ -246,6 +242,23 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
         load.requests.filter(({ id, work }) => work !== undefined && !rows.has(id)),
         [],
       );
+    });
+    await act(t, "the changelog's step closes the addresses that the release has opened", async () => {
+      const reaches = (host: Machine): Promise<string> =>
+        c.run(`timeout 2 bash -c 'exec 3<>/dev/tcp/${MACHINES[host.name][1]}/5432'`);
+      await c.shows("status", /an earlier `join` opened every address/);
+      await c.run("pointsman hold shop --reason narrowing");
+      for (const host of [b, a]) {
+        await reaches(host);
+        const found = await host.run("pointsman agent check || :");
+        await host.run(/under a hold, run `([^`]+)`/.exec(found)?.[1] ?? assert.fail(found));
+        await isWhole(c, "b");
+        await assert.rejects(reaches(host), /refused/);
+      }
+      await c.run("pointsman resume shop");
+      await c.shows("status --check", /^POINTSMAN OK/);
+      await c.shows("status", /primary a/);
+      await sql(a, "INSERT INTO numbers VALUES (-1)");
     });
   }),
 );
