@@ -14,8 +14,6 @@ import { DB_UNIT, sql } from "../e2e/harness/lab/live-services.js";
 import type { Machine } from "../e2e/harness/lab/machine.js";
 import type { Terminal } from "../e2e/harness/lab/terminal.js";
 import { invitationOf } from "../e2e/harness/lab/transcript.js";
-import { Load } from "../e2e/harness/planned-moves/load.js";
-import { turnsOf } from "../e2e/harness/planned-moves/requests.js";
 import { until } from "../support/until.js";
 import { LATEST, skipWithoutHistory } from "./released.js";
 
@@ -157,7 +155,7 @@ test(
 );
 
 test(`a guided database of ${LATEST.version} survives the upgrade, and is made safe`, OPTIONS, (t) =>
-  Lab.with({ service: VIP, machines: ["c"], deb: releasedDeb(), everyMs: 1000 }, async (lab) => {
+  Lab.with({ service: VIP, machines: ["c"], deb: releasedDeb(), everyMs: 200 }, async (lab) => {
     const [a, b, c] = [lab.machine("web-a"), lab.machine("web-b"), lab.machine("c")];
     const debians = ["postgresql.service", "postgresql@.service"];
     const isWhole = async (at: Machine, to: string): Promise<void> => {
@@ -188,9 +186,9 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
       }
       await sql(
         a,
-        `CREATE USER app; CREATE TABLE numbers (id int PRIMARY KEY); GRANT ALL ON numbers TO app;
-        CREATE FUNCTION site() RETURNS text SECURITY DEFINER LANGUAGE sql AS
-          $$ SELECT substr(pg_read_file('/etc/hostname'), 5, 1) $$;`,
+        `CREATE USER app; CREATE TABLE visits (at timestamptz);
+        CREATE FUNCTION visit() RETURNS text SECURITY DEFINER LANGUAGE sql AS
+          $$ INSERT INTO visits VALUES (now()) RETURNING substr(pg_read_file('/etc/hostname'), 5, 1) $$;`,
       );
       const sites = `--serving ${addressOf("a")} --standby ${addressOf("b")}`;
       const here = `--cluster shop --site none --host ${MACHINES.c[0]}`;
@@ -203,25 +201,15 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
       await until("it is enabled", () => c.run("pointsman enable shop --yes"), SLOWLY);
       await c.shows("status", /ready: would fail over to b/);
     });
-    const entrances = [{ host: VIP, port: 5432 }];
-    const load = new Load(lab.addClientMachine(), {
-      protocol: "postgresql",
-      entrances,
-      keepsAlive: false,
-      probes: [],
-    });
-    await load.served("a");
+    const customer = lab.addCustomer("shop", `postgresql://app@${VIP}`);
+    await customer.servedBy("a");
     await act(t, "each host is upgraded, and no client notices", async () => {
       for (const host of [c, b, a]) {
         await upgrade(host);
         await isWhole(c, "b");
       }
       await c.shows("status", /ready: would fail over to b/);
-      await load.caughtUp();
-      assert.deepEqual(
-        load.requests.filter(({ error }) => error !== undefined),
-        [],
-      );
+      await customer.undisturbed("a");
     });
     await act(t, "each host is rebooted, which moves the database there and back", async () => {
       for (const [host, primary] of [
@@ -231,17 +219,8 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
       ] as const) {
         await host.reboot();
         await isWhole(host, primary === "a" ? "b" : "a");
-        await load.served(primary);
+        await (host === c ? customer.undisturbed(primary) : customer.servedBy(primary));
       }
-    });
-    await act(t, "only the reboots moved it, and no acknowledged write is lost", async () => {
-      await load.finish();
-      assert.equal(turnsOf(load.requests).join(""), "aba");
-      const rows = new Set((await sql(a, "TABLE numbers")).split("\n").map(Number));
-      assert.deepEqual(
-        load.requests.filter(({ id, work }) => work !== undefined && !rows.has(id)),
-        [],
-      );
     });
     await act(t, "the changelog's step closes the addresses that the release has opened", async () => {
       const reaches = (host: Machine): Promise<string> =>
@@ -258,7 +237,12 @@ test(`a guided database of ${LATEST.version} survives the upgrade, and is made s
       await c.run("pointsman resume shop");
       await c.shows("status --check", /^POINTSMAN OK/);
       await c.shows("status", /primary a/);
-      await sql(a, "INSERT INTO numbers VALUES (-1)");
+      await customer.servedBy("a");
+    });
+    await act(t, "only the reboots have moved it, and no acknowledged write is lost", async () => {
+      const sites = customer.visits().flatMap(({ site }) => site ?? []);
+      assert.equal(sites.filter((site, at) => site !== sites[at - 1]).join(""), "aba");
+      assert.ok(Number(await sql(a, "SELECT count(*) FROM visits")) >= sites.length);
     });
   }),
 );
