@@ -26,7 +26,7 @@ export function epochPath(directory: string): string {
 }
 
 /** Where the operator moves the file of an agent that gets a new name or cluster (docs/incidents/restore.md). */
-function setAsidePath(path: string): string {
+export function setAsidePath(path: string): string {
   return `${path}.old`;
 }
 

@@ -6,10 +6,12 @@
  */
 import { join } from "node:path";
 import type { AgentConfig } from "../config/agent-file.js";
+import { storageError } from "../format/storage-error.js";
 import { exists, replaceFile } from "../io/files.js";
 import { readHostPort } from "../io/net/host-port.js";
 import { usualTls } from "../io/tls/credentials.js";
 import { isLoopback } from "../io/tls/warnings.js";
+import { setAsidePath } from "./epoch-file.js";
 import { EPOCH_FILE_NAME } from "./host/systemd/service-deadline.js";
 
 const MARK = "tls-by-default";
@@ -28,11 +30,19 @@ export async function withTlsDefault(config: AgentConfig): Promise<AgentConfig> 
   return { ...config, tls: usualTls(isLocal || (await hasEarlierData(config)) ? "prefer" : "require") };
 }
 
-/** Call it before the agent first writes its epochs. Rejects if the data directory cannot be written. */
+/** Call it before the agent first writes its epochs. Rejects with a StorageError. */
 export async function markNewData({ dataDir }: AgentConfig): Promise<void> {
-  if (!(await exists(join(dataDir, EPOCH_FILE_NAME)))) await replaceFile(join(dataDir, MARK), "");
+  const path = join(dataDir, MARK);
+  if (await hasEpochs(dataDir)) return;
+  await replaceFile(path, "").catch((thrown: unknown) => Promise.reject(storageError(thrown, "write", path)));
 }
 
 async function hasEarlierData({ dataDir }: AgentConfig): Promise<boolean> {
-  return (await exists(join(dataDir, EPOCH_FILE_NAME))) && !(await exists(join(dataDir, MARK)));
+  return (await hasEpochs(dataDir)) && !(await exists(join(dataDir, MARK)));
+}
+
+/** A restore of the cluster has the operator set the file aside. */
+async function hasEpochs(dataDir: string): Promise<boolean> {
+  const path = join(dataDir, EPOCH_FILE_NAME);
+  return (await exists(path)) || exists(setAsidePath(path));
 }

@@ -4,19 +4,19 @@
  * `mode: observe` only says how a group begins, so `enable` does not outdate the file that the group came from. And a
  * text that a cluster already runs on keeps its meaning, so an upgrade neither switches TLS on nor refuses the text.
  */
-import { type ClusterConfig, findGroup } from "../core/model/config.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../core/model/config.js";
 import type { AcceptedConfig } from "./config.js";
 import { hashConfig } from "./hash.js";
 
-/** Groups that the text lets observe get their mode in force. `isEnabled`: false for those that may observe again. */
+/** Groups that the text lets observe get their mode in force. `modeOf`: a better answer, from whoever has the state. */
 export function withModesInForce(
   read: AcceptedConfig,
   inForce: ClusterConfig,
-  isEnabled: (group: string) => boolean = () => true,
+  modeOf: (group: string) => GroupConfig["mode"] | undefined = () => undefined,
 ): AcceptedConfig {
   const groups = read.config.groups.map((group) => {
-    const { mode = "observe" } = findGroup(inForce, group.id) ?? {};
-    return group.mode === "observe" && mode !== "observe" && isEnabled(group.id) ? { ...group, mode } : group;
+    const mode = modeOf(group.id) ?? findGroup(inForce, group.id)?.mode ?? "observe";
+    return group.mode === "observe" && mode !== "observe" ? { ...group, mode } : group;
   });
   const isSame = groups.every((group, at) => group === read.config.groups[at]);
   return isSame ? read : withConfig(read, { ...read.config, groups });

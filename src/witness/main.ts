@@ -43,7 +43,7 @@ import { mergeWarnings } from "../schema/merge-warnings.js";
 import { type ConfigProblem, formatPath, formatProblem } from "../schema/problem.js";
 import { leaderMembersOf, refuseForwarded } from "./admin/pipeline.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
-import { newFileRefusal } from "./config/new-file.js";
+import { startRefusal } from "./config/new-file.js";
 import { type OwnConfig, OwnFile } from "./config/own-file.js";
 import { listeningOf } from "./config/own-settings.js";
 import { storedConfig, storedState } from "./config/stored.js";
@@ -211,12 +211,7 @@ async function settingsAtStart(
       { code: "local_file" },
       "the data directory has no configuration with this witness yet: give --config for this start",
     );
-  if (kept === null) {
-    const settings = own && (await settingsOf(own, identity.witness, local, log));
-    const refusal = own && state.config === null ? newFileRefusal(own, settings?.self ?? null) : null;
-    if (refusal !== null) log.error({ code: "missing" }, refusal);
-    return refusal === null ? settings : null;
-  }
+  if (kept === null) return own && settingsOf(own, identity.witness, local, log);
   const settings = await settingsOf(kept, identity.witness, local, log);
   if (settings === null) return null;
   const servers = ["metrics", "dashboard"] as const;
@@ -267,7 +262,9 @@ async function run(
       ? { ...loaded.own, ...withTlsInForce(loaded.own, stored.config) }
       : loaded.own;
   const settings = await settingsAtStart({ ...loaded, own }, stored, restored.diskId, log);
-  if (settings === null) return EXIT_CONFIG;
+  const refusal = own && (await startRefusal({ own, settings, isNew: stored.config === null, dataDir }));
+  if (refusal !== null) log.error({ code: "missing" }, refusal);
+  if (settings === null || refusal !== null) return EXIT_CONFIG;
   const { config, hash, self, files } = settings;
 
   // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.

@@ -63,6 +63,10 @@ test("enable shows what will change, and no hook runs before that is confirmed",
   const { mode, stability } = parse(await ask(0, "config", "show")).groups.shop;
   assert.deepEqual([mode, stability], ["approve", "1s"]);
   assert.equal(JSON.parse(await ask(0, "status", "--json")).groups[0].group.mode, "approve");
+  await writeFile(`${file}.none`, `${text.split("groups:")[0]}groups: {}\n`);
+  await ask(0, "config", "apply", `${file}.none`, "--yes", "--allow-interruption");
+  await ask(0, "config", "apply", file, "--yes");
+  assert.equal(parse(await ask(0, "config", "show")).groups.shop.mode, "approve", "it returns as it was");
 });
 
 test("enable refuses a group whose leave was interrupted, and says how to finish that", async () => {

@@ -156,6 +156,8 @@ test("what is missing or wrong is named, and nothing is written", async (t) => {
     assert.match(await run(`${FOR_NAME} ${flags}`, 2), expected);
   assert.match(await run(`${FOR_NAME} --sites a,b,c`, 2, ""), /--standby <addresses> is missing .*site c/);
   assert.match(await run(FOR_ADDRESS.replace("/24", ""), 2), /with its prefix/);
+  assert.match(await run(FOR_ADDRESS.replace("10.1.0.10", "10.1.0.10,10.1.0.11"), 2), /only one can have/);
+  assert.match(await run(FOR_ADDRESS.replace("10.1.0.5", "10.50.0.10"), 2), /the address that moves/);
   assert.match(await run("import keepalived.conf --sites a,b,c", 2), /takes two names/);
   assert.match(await run("import keepalived.conf --witnesses w1,w2", 2), /Give 3 values/);
   assert.match(await run("tls issue viewer ben", 2), /ca.key does not exist: .*give --dir/);

@@ -1,6 +1,6 @@
 /** What a file means when it leaves out `tls` or `fence`. */
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { markNewData, withTlsDefault } from "../../src/agent/tls-default.js";
@@ -67,6 +67,8 @@ test("an agent requires TLS by default, also at later starts, unless its data is
   for (const { dataDir } of [fresh, earlier]) writeFileSync(join(dataDir, "epochs.json"), "{}");
   await markNewData(earlier);
   assert.deepEqual([await modeOf(fresh), await modeOf(earlier)], ["require", "prefer"]);
+  renameSync(join(earlier.dataDir, "epochs.json"), join(earlier.dataDir, "epochs.json.old"));
+  assert.equal(await modeOf(earlier), "prefer", "after the steps of a restore");
   assert.equal(await modeOf(agent("127.0.0.1")), "prefer");
   assert.equal(await modeOf(agent("127.0.0.1", "listen: 10.1.0.10:7404")), "require");
   assert.equal(await modeOf(agent("10.1.0.5", "tls: off")), "prefer");

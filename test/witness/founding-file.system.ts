@@ -45,7 +45,7 @@ test("an edited file changes nothing and is reported, until `config apply` has i
   assert.equal((await client.status()).configDiffers, false, "a file that is only older is no edit");
 });
 
-test("a new witness refuses a file without `fence`, and one that would listen without TLS unasked", async () => {
+test("a new witness refuses a file without `fence`, and no later start listens without TLS unasked", async () => {
   const { file, data } = await document("unstated");
   const text = await readFile(file, "utf8");
   const refusal = async (changed: string): Promise<string> => {
@@ -59,6 +59,11 @@ test("a new witness refuses a file without `fence`, and one that would listen wi
     await refusal(text.replace(/admin: "?127.0.0.1(:\d+)"?/, 'admin: "0.0.0.0$1"')),
     /TLS is on.*tls init/,
   );
+  await writeFile(file, text);
+  const founder = startWitness(file, data);
+  await until("it is founded", () => new AdminClient({ address: join(data, "admin.sock") }).getConfig());
+  founder.child.kill();
+  await founder.exit;
   await writeFile(join(file, "../pointsman-local.yaml"), 'listen: { admin: "0.0.0.0:1" }\n');
   assert.match(await refusal(text), /listen beyond loopback/);
 });

@@ -1,6 +1,6 @@
 /** Prepares the configurations that the cluster stores for editing, comparing and applying again. */
 
-import { isMap, parseDocument } from "yaml";
+import { parseDocument } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import type { AdminConnection } from "../../client/connection.js";
 import { AdminError } from "../../client/error.js";
@@ -22,6 +22,7 @@ import { stateUnder } from "../../witness/config/forecast.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { outdatedWarning } from "./outdated.js";
 import { readOrThrow } from "./read-text.js";
+import { setAlone } from "./set-alone.js";
 
 interface Preview {
   readonly effects?: readonly ServiceEffect[];
@@ -69,8 +70,7 @@ export async function fetchConfigText(
   if (numbered !== null && !areOthers && enabled.length === 0) return { document: numbered, report };
   const yaml = parseDocument(report.document);
   yaml.set("version", wanted);
-  for (const { id, mode } of enabled)
-    if (isMap(yaml.getIn(["groups", id]))) yaml.setIn(["groups", id, "mode"], mode);
+  for (const { id, mode } of enabled) setAlone(yaml, ["groups", id, "mode"], mode);
   if (areOthers) {
     const section = witnesses.map(({ id, site, peers, admin, dns, metrics, dashboard }) => {
       const old = written.find((one) => one.id === id && isSame(one.peers, peers));

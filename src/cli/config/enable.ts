@@ -25,6 +25,7 @@ import { type ApplyOptions, refusalError, requireAnswer, requireValid } from "./
 import { settingsOf } from "./documents.js";
 import { editedConfig } from "./edit.js";
 import { risksOf } from "./enable-checks.js";
+import { setAlone } from "./set-alone.js";
 import { witnessesOutOfReach } from "./verify-probe.js";
 
 export interface EnableOptions extends ApplyOptions {
@@ -99,7 +100,7 @@ async function changeMode(
     if (witnesses.length > 0) outOfReach.set(group.id, witnesses);
   }
   const edited = await editedConfig(client, (yaml) => {
-    for (const { id } of groups) yaml.setIn(["groups", id, "mode"], mode);
+    for (const { id } of groups) setAlone(yaml, ["groups", id, "mode"], mode);
     for (const id of outOfReach.keys()) {
       const section = yaml.getIn(["groups", id, "verify"]);
       const hasMore = isMap(section) && section.items.length > 1;

@@ -1,7 +1,6 @@
 /** The cluster's side of a witness's join: it becomes a learner, and votes once it has caught up. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isMap } from "yaml";
 import { AdminError } from "../../client/error.js";
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { StatusReport } from "../../core/model/admin.js";
@@ -9,6 +8,7 @@ import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../../cor
 import { type Member, samePeers, witnessConfigOf } from "../../core/model/members.js";
 import { hostsOf } from "../../io/tls/warnings.js";
 import { editedConfig } from "../config/edit.js";
+import { setAlone } from "../config/set-alone.js";
 import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { updateFounderFile } from "../setup/founder-file.js";
 import { entryOf, hostOf, movedTo } from "./addresses.js";
@@ -190,8 +190,7 @@ async function offerOf(
     yaml.set("version", version);
     // A new witness requires the key, which a text from an earlier release may lack.
     for (const { id, fence } of groups)
-      if (fence.kind === "none" && isMap(yaml.getIn(["groups", id])))
-        yaml.setIn(["groups", id, "fence"], "none");
+      if (fence.kind === "none") setAlone(yaml, ["groups", id, "fence"], "none");
     for (const one of members.filter(({ role }) => role === "learner"))
       yaml.setIn(["witnesses", one.witness], entryOf(witnessConfigOf(one)));
   });

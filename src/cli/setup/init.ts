@@ -9,7 +9,8 @@ import { addressesOf } from "../../io/net/addresses-of.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import type { Cli } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
-import { agentFile, agentsOf } from "./agent-files.js";
+import { usageError } from "../exit-codes.js";
+import { type Agent, agentFile, agentsOf } from "./agent-files.js";
 import { copyLines, keepSafe, sshTarget } from "./copy-lines.js";
 import { askSetup, CONFIRM_NOTE, refusal, requireValid, sayTo } from "./dialogue.js";
 import { agentLines, agentPath, allowFirstStart, CONFIG_NAME, witnessLine } from "./first-start.js";
@@ -33,6 +34,7 @@ export async function writeDeployment(
   await requireFree(file);
   const setup = await askSetup(wanted, options, KEY_PATH, cli);
   const agents = agentsOf(setup);
+  refuseSharedAddress(setup, agents);
   const bySite = new Map<string, string[]>();
   for (const { name, site } of agents)
     if (name !== site) bySite.set(site, [...(bySite.get(site) ?? []), name]);
@@ -88,6 +90,21 @@ export async function writeDeployment(
   cli.note(`Wrote ${listed(files)}. These commands copy them to the machines and start Pointsman there:\n`);
   cli.out(commands.join("\n"));
   cli.note(`\n${notes.join("\n")}`);
+}
+
+/** Only one host can have a virtual address, and it comes and goes there. */
+function refuseSharedAddress({ move, witnesses }: Setup, agents: readonly Agent[]): void {
+  const [address, prefix] = move.split("/");
+  if (prefix === undefined) return;
+  const second = agents.find(({ site }, at) => agents[at - 1]?.site === site);
+  if (second !== undefined)
+    throw usageError(
+      `site ${second.site} has several hosts, but only one can have ${move}: give one for each site, or see docs/guides/keepalived.md; nothing was written`,
+    );
+  if (witnesses.some(({ host }) => host === address))
+    throw usageError(
+      `--witnesses has ${address}, which is the address that moves: give that machine's own; nothing was written`,
+    );
 }
 
 /** `unresolved`: the witnesses whose addresses are unknown. */

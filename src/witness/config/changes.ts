@@ -389,12 +389,18 @@ export class ConfigChanges implements ConfigBackend {
   }
 }
 
-function meaningOf(read: AcceptedConfig, isEdit: boolean, { config, groups }: Configured): AcceptedConfig {
-  const hasHadPrimary = (id: string): boolean => {
-    const group = lookup(groups, id);
-    return group !== undefined && (group.ticket.site !== null || runningPlan(group) !== null);
+function meaningOf(read: AcceptedConfig, isEdit: boolean, state: Configured): AcceptedConfig {
+  const { config, groups, retired = {} } = state;
+  const modeOf = (id: string): GroupConfig["mode"] | undefined => {
+    // A removed group returns with its primary, unless it has left.
+    const removed = lookup(retired, id);
+    if (removed?.ticket.site != null && removed.leave === undefined) return removed.mode;
+    // A group that began on hold was never enabled.
+    const current = lookup(groups, id);
+    const isNew = current?.ticket.site === null && runningPlan(current) === null;
+    return isNew && findGroup(config, id)?.mode === "hold" ? "observe" : undefined;
   };
-  return withModesInForce(isEdit ? withTlsInForce(read, config) : read, config, hasHadPrimary);
+  return withModesInForce(isEdit ? withTlsInForce(read, config) : read, config, modeOf);
 }
 
 function outlookOfTrial(results: TrialResults): Pick<Outlook, "tried" | "canSwitch"> {

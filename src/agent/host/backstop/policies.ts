@@ -15,8 +15,12 @@ import { networkInterfaces } from "node:os";
 import type { GroupResources, Port, PortFence } from "../../../config/host-config.js";
 import { plain } from "../addresses/neighbours.js";
 
-/** A policy cannot name a range, and a standby's kernel tries each port's policy on every packet. For each group. */
-const PORTS_MAX = 1024;
+/**
+ * A policy cannot name a range, so each port needs one for every allowed source and own address. A gate opens only
+ * after they are removed, so a group gets about this many, unless that would cover fewer than `PORTS_MIN` ports.
+ */
+const POLICIES_MAX = 4096;
+const PORTS_MIN = 16;
 /** Published ports need policies for each of the host's addresses. */
 const OWN_MAX = 16;
 /** The kernel ignores this flag, so it tells our policies from all others: `ip xfrm policy deleteall flag localok`. */
@@ -74,22 +78,23 @@ export function prioritiesFrom(first: number): number[] {
   return RANKS.map((_, at) => first + at);
 }
 
+/** Whether its policies may depend on what listens. */
 export function hasTooManyPorts({ ports }: GroupResources): boolean {
-  return (ports?.ports ?? []).reduce((sum, { from, to }) => sum + to - from + 1, 0) > PORTS_MAX;
+  return (ports?.ports ?? []).reduce((sum, { from, to }) => sum + to - from + 1, 0) > PORTS_MIN;
 }
 
 /** The narrowest ranges whole, and of those that do not fit, the ports on which a server listens. */
-function coveredPorts({ ports }: PortFence, listening: readonly Port[]): Port[] {
+function coveredPorts({ ports }: PortFence, listening: readonly Port[], room: number): Port[] {
   const covered: Port[] = [];
   for (const { protocol, from, to } of [...ports].sort((a, b) => a.to - a.from - (b.to - b.from))) {
-    if (covered.length + to - from < PORTS_MAX)
+    if (covered.length + to - from < room)
       for (let port = from; port <= to; port++) covered.push({ protocol, port });
     else
       covered.push(
         ...listening.filter((one) => one.protocol === protocol && from <= one.port && one.port <= to),
       );
   }
-  return covered.slice(0, 2 * PORTS_MAX);
+  return covered.slice(0, 2 * room);
 }
 
 /** What keeps a group's clients out. The exceptions come first, as they must be added first. */
@@ -106,7 +111,6 @@ export function policiesOf(
   });
   const atAddresses = virtual.map((one) => policy("address", selectorOf(anyLike(one), one, "", "in")));
   if (ports === null) return atAddresses;
-  const services = coveredPorts(ports, host.listening).map(({ protocol, port }) => serviceOf(protocol, port));
   const allowed = [...ports.allow, ...(ports.witnesses ?? [])];
   // The kernel exempts the host's own clients only over IPv4.
   const local = ["::1", ...host.own.filter((one) => isIPv6(one))];
@@ -114,6 +118,11 @@ export function policiesOf(
     { direction: "in", to: ["0.0.0.0/0", ...(host.hasIpv6 ? ["::/0"] : [])], from: [...allowed, ...local] },
     { direction: "fwd", to: host.publishing, from: allowed },
   ];
+  const perPort = ways.reduce((sum, { to, from }) => sum + to.length * (from.length + 1), 0);
+  const room = Math.max(PORTS_MIN, Math.floor(POLICIES_MAX / perPort));
+  const services = coveredPorts(ports, host.listening, room).map(({ protocol, port }) =>
+    serviceOf(protocol, port),
+  );
   const each = (rank: "exception" | "port", sources: (from: readonly string[], to: string) => string[]) =>
     ways.flatMap(({ direction, to, from }) =>
       to.flatMap((destination) =>
