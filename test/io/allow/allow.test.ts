@@ -134,7 +134,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
     "agent/database-guard.ts",
     // It starts only `ip monitor`, with fixed arguments.
     "agent/host/addresses/address-watch.ts",
-    // These two start only bash with our own script, and `nft monitor`.
+    // These two start only a shell with a fixed script.
     "agent/host/backstop/guard.ts",
     "agent/host/nftables/table-watch.ts",
     // It starts only this program.
