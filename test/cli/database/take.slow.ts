@@ -54,6 +54,8 @@ scene(
     );
     await assert.rejects(b.take(port, a.read(SECRET).trim(), ""), /WITH DATA.*is unchanged/s);
     await b.run(`systemctl is-active ${unit}`);
+    // Site a rejects everybody now, so the standby may not admit the shop either.
+    await b.run("sed -i /^host.postgres.shop/d /etc/postgresql/15/shop/pg_hba.conf");
     await b.take(port, "yes");
     await b.run(
       `[ -e ${data}.before-pointsman/PG_VERSION ]; [ -z "$(ls -A ${data})" ]; systemctl is-active postgresql@15-main`,
