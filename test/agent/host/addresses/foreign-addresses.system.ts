@@ -271,7 +271,7 @@ test("a standby keeps the address, and names the line and a command that removes
   const agent = await start({ addresses: [V4] });
   const faults = async (facts = {}): Promise<string> =>
     String(await agent.call("faults", { root: folder, ...facts }));
-  assert.equal(await faults(), "", "the group only observes");
+  assert.match(await faults(), /^address_is_source: .*\n$/, "the group only observes");
   await agent.call("close");
   const said = await faults({ primary: "site-2" });
   assert.match(said, /^address_configured: .*interfaces, line 5: `address 10.77.0.50\/24`.*stanza/m);
@@ -281,4 +281,10 @@ test("a standby keeps the address, and names the line and a command that removes
   assert.match(await faults({ primary: "site-2" }), /^address_configured: .*\n$/);
   write("/etc/network/interfaces", "");
   assert.equal(await faults({ primary: "site-2" }), "");
+});
+
+test("an observed group has nothing to say of an address from which the host does not send", { skip }, async (t) => {
+  const { folder, start } = scene(t, `${FLUSH}; ${ADD_OWN}; ${ADD_V4}`);
+  const agent = await start({ addresses: [V4] });
+  assert.equal(await agent.call("faults", { root: folder }), "");
 });

@@ -60,8 +60,8 @@ async function refuses(t: TestContext, tools = ""): Promise<void> {
 
 test("an ip that does not know `use` asks all the same (iproute2 before 5.16)", { skip }, async (t) => {
   const ip = execFileSync("sh", ["-c", "command -v ip"], { encoding: "utf8" }).trim();
-  // The old program ends a batch at the first word that it does not know.
-  const old = `case "$*" in *-batch*) ;; *) exec ${ip} "$@" ;; esac
+  // The old program ends a batch at the first word that it does not know. The backstop's listing has none.
+  const old = `case "$*" in "-oneline -batch -") exec ${ip} "$@" ;; *-batch*) ;; *) exec ${ip} "$@" ;; esac
 sed -u '/ use$/{s/use$/unknown/;q}' | ${ip} "$@" 2>&1 | sed -u 's/"unknown"/"use"/'
 exit 255`;
   await refuses(t, front(t, "ip", old));
