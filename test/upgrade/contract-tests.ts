@@ -6,6 +6,20 @@ import { compareDocuments } from "./documents.js";
 import { metricNames } from "./metrics.js";
 import { installReleased, type Released, skipWithoutHistory } from "./released.js";
 
+/** What this build breaks on purpose. Each has its step in docs/reference/upgrades.md. */
+const BROKEN: readonly RegExp[] = [
+  /^pointsman config adopt\b|AdoptConfig|^AdminClient\.adoptConfig$/,
+  /^pointsman (init --(services|move)|(init|add) --addresses) VALUE$/,
+  // Only files default to this folder; the guided `init` never did.
+  /^pointsman init --out: "\." by default$/,
+  /\.fence: "none" by default$|^unfenced$/,
+  /\.maxClockDrift: "1%" by default$/,
+];
+
+function lost(before: readonly string[], now: readonly string[]): string[] {
+  return lacking(before, now).filter((line) => !BROKEN.some((pattern) => pattern.test(line)));
+}
+
 /** `root` gives the folder of this build, unless the tests are skipped. `changeEvery`: as in `compareDocuments`. */
 export function testDocuments(release: Released, root: () => string, changeEvery = 1): void {
   const name = `a witness and an agent start with every document that ${release.version} started with`;
@@ -28,7 +42,7 @@ export function testContract(release: Released, root: () => string): void {
       const released = installReleased(release);
       const [before, now] = [await commandLine(released.root), await commandLine(root())];
       assert.ok(before.offered.length > 300, "the command line was read");
-      assert.deepEqual(lacking(before.offered, now.offered), []);
+      assert.deepEqual(lost(before.offered, now.offered), []);
       const verbs = new Set(before.offered);
       const asked = lacking(now.required, before.required).filter((line) =>
         verbs.has(line.replace(/(:| --).*/, "")),
@@ -36,10 +50,10 @@ export function testContract(release: Released, root: () => string): void {
       assert.deepEqual(asked, [], "what an old script does not give");
       const calls = protocols(released.root);
       assert.ok(calls.length > 300, "the protocols were read");
-      assert.deepEqual(lacking(calls, protocols(root())), []);
+      assert.deepEqual(lost(calls, protocols(root())), []);
       const known = codes(released.root);
       assert.ok(known.length > 100, "the codes were read");
-      assert.deepEqual(lacking(known, codes(root())), []);
+      assert.deepEqual(lost(known, codes(root())), []);
     },
   );
 
@@ -52,7 +66,7 @@ export function testContract(release: Released, root: () => string): void {
   test(`every configuration key and choice of ${version} is still there`, options, async () => {
     const keys = await configKeys(installReleased(release).root);
     assert.deepEqual(lacking(["cluster.groups.NAME.mode: approve", "agent.groups.NAME.ports.tcp"], keys), []);
-    assert.deepEqual(lacking(keys, await configKeys(root())), []);
+    assert.deepEqual(lost(keys, await configKeys(root())), []);
   });
 
   const examples = {
@@ -63,6 +77,6 @@ export function testContract(release: Released, root: () => string): void {
     test(`"${entry}" exports everything that it did in ${version}`, options, async () => {
       const names = await exportsOf(installReleased(release).root, entry);
       assert.deepEqual(lacking(known, names), [], "the exports were read");
-      assert.deepEqual(lacking(names, await exportsOf(root(), entry)), []);
+      assert.deepEqual(lost(names, await exportsOf(root(), entry)), []);
     });
 }
