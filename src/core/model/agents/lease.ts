@@ -32,6 +32,8 @@ export const LEASE_DEFAULTS: { readonly [Name in Timings["profile"]]: LeaseTerms
 /** Before this log version, a configuration without a drift meant `FORMER_DRIFT`. */
 const STOCK_CLOCKS_VERSION = 16;
 const FORMER_DRIFT = 0.01;
+/** After its timeout, a new leader needs four round trips until its first renewal arrives. Unit: ms, at 30 each. */
+const ROUND_TRIPS_MS = 120;
 
 /**
  * The lease of a configuration, with the defaults of the newest log version. Whatever grants or records a lease takes
@@ -44,7 +46,7 @@ export function leaseTerms(timings: Timings): LeaseTerms {
   const base = LEASE_DEFAULTS[timings.profile];
   const { leaseMs = base.leaseMs, renewEveryMs = base.renewEveryMs, maxClockDrift } = timings;
   if (maxClockDrift !== undefined) return { leaseMs, renewEveryMs, maxClockDrift };
-  const neededMs = Math.max(timings.electionMaxMs, renewEveryMs) + renewEveryMs;
+  const neededMs = Math.max(timings.electionMaxMs, renewEveryMs) + renewEveryMs + ROUND_TRIPS_MS;
   const keptMs = Math.min(neededMs, holderTimerMs({ leaseMs, maxClockDrift: FORMER_DRIFT }));
   const leastMs = Math.ceil((keptMs + KERNEL_SLACK_MS) / (1 - base.maxClockDrift));
   return { leaseMs: Math.max(leaseMs, leastMs), renewEveryMs, maxClockDrift: base.maxClockDrift };
