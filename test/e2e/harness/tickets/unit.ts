@@ -16,6 +16,9 @@ import type { Host } from "./host.js";
 const NOT_FOLLOWED =
   /^(Exec(?!Start=|Reload=)\w+=|ReloadSignal=|RuntimeDirectory=|WatchdogSec=|Type=(?!simple$|exec$)|KillMode=(?!mixed$)).*/m;
 
+/** It only enables a unit for the next boot, and these hosts boot no units. */
+const ENABLES_FENCE = /^ExecStartPre=.*systemctl enable .* pointsman-fence\.service$/m;
+
 export class Unit {
   /** What its processes printed. */
   readonly log: string;
@@ -42,7 +45,7 @@ export class Unit {
   async start(): Promise<void> {
     assert.ok(!this.isRunning, `${this.#name} runs already`);
     assert.equal(
-      NOT_FOLLOWED.exec(this.#file())?.[0],
+      NOT_FOLLOWED.exec(this.#file().replace(ENABLES_FENCE, ""))?.[0],
       undefined,
       `${this.#name} has a setting that is not followed`,
     );
