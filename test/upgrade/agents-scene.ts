@@ -25,6 +25,7 @@ function withNames(document: Section, { lab }: TicketsNetwork): Section {
   };
   const byDns = (name: string): Section => ({
     ...{ holdDown: "1s", stability: "1s", route: [{ embedded: ZONE }] },
+    fence: "none",
     sites: Object.fromEntries(
       SITES.map((site) => {
         return [site, { ...groups[GROUP]?.sites[site], records: { [name]: { A: ADDRESS[site] } } }];

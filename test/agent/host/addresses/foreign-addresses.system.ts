@@ -283,7 +283,9 @@ test("a standby keeps the address, and names the line and a command that removes
   assert.equal(await faults({ primary: "site-2" }), "");
 });
 
-test("an observed group has nothing to say of an address from which the host does not send", { skip }, async (t) => {
+test("an observed group has nothing to say of an address from which the host does not send", {
+  skip,
+}, async (t) => {
   const { folder, start } = scene(t, `${FLUSH}; ${ADD_OWN}; ${ADD_V4}`);
   const agent = await start({ addresses: [V4] });
   assert.equal(await agent.call("faults", { root: folder }), "");
