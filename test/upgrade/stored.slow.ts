@@ -173,6 +173,14 @@ function factsOf({ id, mode, holdReason, ticket, lastEpoch }: GroupState): unkno
   return { id, mode, holdReason, ticket, lastEpoch };
 }
 
+/** Log version 16 has the leader wait longer for a running lease, because it allows clocks to be 10 % wrong. */
+function withLongerWait(group: GroupState): GroupState {
+  const { lease } = group.ticket;
+  return lease === undefined
+    ? group
+    : { ...group, ticket: { ...group.ticket, lease: leaseUnderDrift(lease, 0.1) } };
+}
+
 async function historyAt(client: AdminClient): Promise<AuditRecord[]> {
   const records: AuditRecord[] = [];
   for (let more = true; more;) {
@@ -221,6 +229,11 @@ for (const release of Object.values(RELEASES))
       await act(t, "every witness shows the groups and the history, and the primary serves", async () => {
         await served(from);
         for (const client of clients) {
+          await until(
+            "the log is current",
+            async () => (await client.members()).logVersion === LOG_VERSION,
+            SLOWLY,
+          );
           const { groups, configDiffers } = await until(
             "it has the log",
             () => client.status({ linearizable: true }),
@@ -228,7 +241,7 @@ for (const release of Object.values(RELEASES))
           );
           assert.deepEqual(
             groups.map(({ group }) => factsOf(group)),
-            Object.values(state.groups).map(factsOf),
+            Object.values(state.groups).map(withLongerWait).map(factsOf),
           );
           assert.equal(configDiffers, false);
           assert.ok(state.history.length > 20);

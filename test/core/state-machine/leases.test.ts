@@ -174,7 +174,8 @@ test("the new default drift leaves every holder the time for an election that it
       const before = termsInForce(log.state, { ...document, timings });
       upgradeTo(log, 16);
       const after = termsInForce(log.state, { ...document, timings });
-      const neededMs = timings.electionMaxMs + before.renewEveryMs;
+      // With four round trips of 30 ms.
+      const neededMs = timings.electionMaxMs + before.renewEveryMs + 120;
       const what = `${profile} ${leaseMs}: ${JSON.stringify(after)}`;
       assert.equal(after.maxClockDrift, 0.1, what);
       assert.ok(holderTimerMs(after) >= Math.min(neededMs, holderTimerMs(before)), what);

@@ -146,6 +146,8 @@ test("programs are started, and secrets read, only where the guard stands", () =
     "kinds/databases/postgresql/session.ts",
   ]);
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
+    // It runs only `ip`, to list its policies.
+    "agent/host/backstop/backstop.ts",
     "agent/host/systemd/systemctl.ts",
     "agent/host/tools.ts",
     // It starts only this program's own helper.
