@@ -4,11 +4,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readFirewalld } from "../../../src/cli/check/firewall/firewalld.js";
-import { agentPorts } from "../../../src/cli/check/firewall/ports.js";
+import { withSources } from "../../../src/cli/check/firewall/ports.js";
 import type { Inbound } from "../../../src/cli/check/firewall/rules.js";
 import { ufwOf } from "../../../src/cli/check/firewall/ufw.js";
 import { firewallWarnings } from "../../../src/cli/check/firewall/warnings.js";
-import type { AgentConfig } from "../../../src/config/agent-file.js";
+import type { GroupResources } from "../../../src/config/host-config.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 
 const PORT: Inbound = { protocol: "tcp", port: 7404, device: "eth0", users: "the other agents" };
@@ -109,19 +109,19 @@ test("firewalld's command names the zone of the interface, and saves the port", 
 test("a database's port is opened only to its hosts and the witnesses", async () => {
   const host = "10.2.0.20";
   const database = { kind: "postgresql", hosts: { a: "10.1.0.20:5432", b: `${host}:5432` } };
-  const groups = [
-    { group: "shop", addresses: [], ports: { ports: [{ protocol: "tcp", from: 5432, to: 5432 }] }, database },
-  ];
-  const ports = await agentPorts({ site: "a", witnesses: [], groups } as object as AgentConfig, []);
-  assert.equal(ports.length, 2);
+  const [port, web] = await withSources({ database } as object as GroupResources, [
+    { ...PORT, port: 5432 },
+    { ...PORT, port: 443 },
+  ]);
+  assert.equal(await ufwCommand("", web), "ufw allow 443/tcp");
   const commands = ["10.1.0.20", host, ...PEERS].map(
     (one) => `ufw allow from ${one} to any port 5432 proto tcp`,
   );
-  for (const port of ports) assert.equal(await ufwCommand("", port), commands.join(" && "));
+  assert.equal(await ufwCommand("", port), commands.join(" && "));
   const firewalld = await readFirewalld(async (option) =>
     option === "--get-default-zone" ? "public" : zone("public"),
   );
-  const { command = "" } = (await firewalld?.blockOf(ports[0] ?? assert.fail(), PEERS)) ?? {};
+  const { command = "" } = (await firewalld?.blockOf(port ?? assert.fail(), PEERS)) ?? {};
   assert.match(command, /source address=10.2.0.20 port port=5432/);
   assert.doesNotMatch(command, /--add-port/);
 });

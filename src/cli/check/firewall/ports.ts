@@ -45,7 +45,7 @@ export async function agentPorts(config: AgentConfig, checked: readonly GroupPor
 }
 
 /** Only the web ports of a group with a database are opened to everybody: the operator names its other clients. */
-async function withSources({ database }: GroupResources, all: Inbound[]): Promise<Inbound[]> {
+export async function withSources({ database }: GroupResources, all: Inbound[]): Promise<Inbound[]> {
   if (database === undefined) return all;
   const hosts = Object.values<string | readonly string[]>(database.hosts).flat();
   const sources = (
