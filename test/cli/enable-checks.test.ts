@@ -2,14 +2,19 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import { risksOf } from "../../src/cli/config/enable-checks.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
 import { accept } from "../config/fixture.js";
 
 const PAGER = 'notify: { pager: { webhook: { url: "http://127.0.0.1:1/" } } }';
 
-function risks(keys: string, { ports = [1, 2], top = PAGER, witnesses = 3, reports = [] as unknown[] } = {}) {
+const other = createServer((socket) => socket.on("error", () => {}).end("no database"));
+await once(other.listen(0, "127.0.0.1"), "listening");
+after(() => other.close());
+const USUAL = [(other.address() as AddressInfo).port, 2];
+
+function risks(keys: string, { ports = USUAL, top = PAGER, witnesses = 3, reports = [] as unknown[] } = {}) {
   const all = [1, 2, 3]
     .slice(0, witnesses)
     .map((at) => `w${at}: { peer: "127.0.0.1:1${at}", admin: "127.0.0.1:2${at}" }`);
@@ -29,6 +34,14 @@ test("three witnesses and a receiver for the group leave nothing to ask", async 
   assert.deepEqual(await risks("fence: agent"), []);
   assert.match((await risks("fence: agent", { witnesses: 2 })).join(), /two witnesses.*invite witness/);
   assert.match((await risks("fence: agent", { top: "" })).join(), /nobody is told.*notify add/);
+});
+
+test("a server that cannot be reached may be a database", async () => {
+  assert.match(
+    (await risks("fence: agent", { ports: [1, 2] })).join(),
+    /cannot reach 127.0.0.1:1 and .*`data`/,
+  );
+  assert.deepEqual(await risks("fence: none", { ports: [1, 2] }), []);
 });
 
 test("a change of a host's source address is asked about", async () => {

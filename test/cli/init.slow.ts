@@ -218,6 +218,21 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     assert.deepEqual(["stick", "own/pointsman-tls", "pointsman-tls"].map(hasKey), [true, false, false]);
   });
 
+  test("writes no files for a machine on which a cluster runs", async () => {
+    const witness = spawn(
+      "node",
+      "-e",
+      'net.createServer().listen(7401, "127.0.0.4", () => console.log("up"))',
+    );
+    await until("it listens", () => witness.output.includes("up"));
+    const { output } = await sh(
+      "pointsman init 10.0.1.9/24 --witnesses 127.0.0.2,127.0.0.3,127.0.0.4 --serving 127.0.0.2 --standby 127.0.0.3 --check 80 --out second",
+    );
+    witness.child.kill();
+    assert.match(output, /already listens at 127.0.0.4:7401.*pointsman add/s);
+    assert.equal(existsSync(join(directory, "second")), false);
+  });
+
   test("at a terminal: asks again, survives an interruption, and leaves an observing cluster without a warning", async () => {
     const typed = spawn("script", "-qec", "umask 077; pointsman init", "/dev/null");
     const answers = [

@@ -20,11 +20,15 @@ import { type Systemd, skipWithoutSystemd } from "./harness/tickets/systemd.js";
 function blocksOf(guide: string): string[] {
   const text = readFileSync(join(THIS, `docs/guides/${guide}.md`), "utf8")
     .replace(/10\.(\d)\.0\.10/g, "10.0.$1.1")
+    .replaceAll("192.0.2.10", VIP)
     .replace(/^## TLS.*?(?=^## )/ms, "");
   return [...text.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, block = ""]) => block);
 }
 
-const [CHECK = "", ...OWN] = blocksOf("database-files").slice(6);
+const [NONLOCAL = "", ...BLOCKS] = blocksOf("database-files");
+const [CHECK = "", ...OWN] = BLOCKS.slice(6);
+const at = (site: HostName, options: string): string =>
+  site === "a" ? options : options.replace("10.0.1.1", "10.0.2.1").replace("server_id = 1", "server_id = 2");
 const UNITS = "pointsman agent units; systemctl reload pointsman-agent";
 const [OPTIONS = "", GRANTS = "", MYSQL_KEYS = "", REDIS_OPTIONS = "", REDIS_KEYS = "", ...MORE] = OWN;
 const [KILL = "", MOVE_BACK = ""] = blocksOf("postgresql");
@@ -67,7 +71,7 @@ function mysqlFamily(
     unit,
     port: 3306,
     prepare: async (host, site) => {
-      await install(host, without(other, OPTIONS).replace(/(?<=server_id = )1/, site === "a" ? "1" : "2"));
+      await install(host, at(site, without(other, OPTIONS)));
       await host.run(`install -d -o mysql /run/mysqld; systemctl restart ${unit}`);
       if (site === "a") await host.run(`${local} <<'SQL'\n${without(other, GRANTS)}${shop}\nSQL`);
     },
@@ -111,9 +115,9 @@ const REDIS: Product = {
   unit: "redis-server",
   port: 6379,
   keys: REDIS_KEYS,
-  prepare: async (host) => {
+  prepare: async (host, site) => {
     await addDebiansUnit(host, "redis-server");
-    appendFileSync(host.outside("/etc/redis/redis.conf"), REDIS_OPTIONS);
+    appendFileSync(host.outside("/etc/redis/redis.conf"), at(site, REDIS_OPTIONS));
     // PrivateDevices needs that directory.
     await host.run("mkdir -p /dev/shm; systemctl restart redis-server");
   },
@@ -124,6 +128,7 @@ const REDIS: Product = {
 async function setUp({ prepare, unit, keys }: Product, on: Deployment, site: HostName): Promise<void> {
   const host = on.systemd(site);
   const path = (key: string): string => new RegExp(`${key}: (\\S+)`).exec(keys)?.[1] ?? assert.fail(key);
+  await host.run(NONLOCAL);
   await prepare(host, site);
   if (site === "b") await host.run(`systemctl stop ${unit}; find ${path("data")} -mindepth 1 -delete`);
   host.write(path("secretFile"), "SECRET\n", 0o600);

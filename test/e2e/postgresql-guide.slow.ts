@@ -30,7 +30,7 @@ const GUIDE = (read("database-files").replace(/^## MySQL.*/ms, "") + read("postg
   .replaceAll("192.0.2.10", VIP)
   .replaceAll("eth0", "lan0");
 const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
-const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATABASE = "", ...REST] = BLOCKS;
+const [NONLOCAL = "", BOTH = "", AT_A = "", AT_B = "", INIT = "", DATABASE = "", ...REST] = BLOCKS;
 const [ENABLE = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
 /** Replaces what `init` wrote, so that each scene chooses its own. */
 const DATA = "data: { loss: none }";
@@ -152,7 +152,8 @@ function scene(
               site,
               "create user shop; create table orders (id int primary key); grant all on orders to shop",
             );
-          await host.run(BOTH + (site === "a" ? AT_A : AT_B) + (files.more?.[site] ?? ""));
+          const own = site === "a" ? BOTH + AT_A : BOTH.replace("10.0.1.1", "10.0.2.1") + AT_B;
+          await host.run(NONLOCAL + own + (files.more?.[site] ?? ""));
           writeFileSync(on.host(site).outside(AGENT_FILE), written(`agent-${site}.yaml`) + files.database);
           await host.run("systemctl enable --now pointsman-agent");
           await until("the agent names its sandbox", () =>

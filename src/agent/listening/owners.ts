@@ -39,7 +39,7 @@ export interface Evidence {
   readonly cgroups: ReadonlyMap<string, string>;
 }
 
-/** With the ports that containers publish without a socket. Rejects if a program is too slow. */
+/** With the ports that containers publish without a socket. Rejects if a program is too slow, or systemd fails. */
 export async function findOwners(sockets: readonly PublicSocket[]): Promise<Listener[]> {
   const listing = (await outputOf("ss", ["-lntuep"])) ?? "";
   const isActivated = hasSystemd() && /\.socket\s|init\.scope|"systemd",pid=1,/.test(listing);
@@ -52,7 +52,7 @@ export async function findOwners(sockets: readonly PublicSocket[]): Promise<List
     cgroups.set(pid, cgroupIn(await procFile(pid, "cgroup")));
   return ownersIn(sockets, {
     listing,
-    socketUnits: isActivated ? await mustSucceed(listSockets).catch(() => "") : "",
+    socketUnits: isActivated ? await mustSucceed(listSockets) : "",
     ruleset: (await outputOf("nft", ["--terse", "list", "ruleset"])) ?? "",
     proxies: /docker/.test(listing) ? await dockerProxies() : "",
     cgroups,

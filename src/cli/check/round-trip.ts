@@ -42,3 +42,9 @@ function handshake(address: string): Promise<number | string> {
     });
   });
 }
+
+/** The addresses that accept a connection. */
+export async function answering(addresses: readonly string[]): Promise<string[]> {
+  const times = await Promise.all(addresses.map(measureConnectRtt));
+  return addresses.filter((_, at) => typeof times[at] === "number");
+}

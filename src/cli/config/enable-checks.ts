@@ -5,7 +5,9 @@ import { agentHookMs } from "../../core/model/agents/lease.js";
 import { type ClusterConfig, type GroupConfig, isRequiredOfPrimary } from "../../core/model/config.js";
 import { ADDRESS_IS_SOURCE } from "../../core/model/status/readiness.js";
 import { matchesGlob } from "../../core/model/status/status-filter.js";
-import { formatHostPort } from "../../io/net/host-port.js";
+import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
+import { listed } from "../../text/words.js";
+import { answering } from "../check/round-trip.js";
 import { productName, recognizeDatabase, USUAL_PORTS } from "../database/recognize.js";
 import { CliError, EXIT } from "../exit-codes.js";
 
@@ -34,11 +36,17 @@ export async function risksOf(
       );
     const { cautions = [] } = reports.find((one) => one.group.id === id)?.readiness ?? {};
     risks.push(...cautions.flatMap(({ code, message }) => (code === ADDRESS_IS_SOURCE ? message : [])));
-    const database = await unpromotedDatabase(group);
-    if (database === null) continue;
-    const problem = `${id} checks ${database}, but nothing would promote its standby, so a failover would send clients to a read-only copy`;
+    const servers = unpromotedServers(group);
+    const database = await databaseAmong(servers);
     const remedy =
       "let agents manage it with `data` (docs/guides/databases.md), or give the group a `promote` hook";
+    const addresses = servers.map(formatHostPort);
+    if (database === null && group.fence.kind !== "none" && (await isOutOfReach(addresses)))
+      risks.push(
+        `this machine cannot reach ${listed(addresses)} to see whether ${id} is a database, whose standby nothing would promote: if it is, ${remedy}`,
+      );
+    if (database === null) continue;
+    const problem = `${id} checks ${database}, but nothing would promote its standby, so a failover would send clients to a read-only copy`;
     // Whoever wrote that the service stores nothing may have a cache, or a proxy that speaks a database's protocol.
     if (group.fence.kind === "none") risks.push(`${problem}: unless it stores nothing, ${remedy}`);
     else throw new CliError(EXIT.refused, "not_eligible", `${problem}. It keeps observing: ${remedy}`);
@@ -46,10 +54,9 @@ export async function risksOf(
   return risks;
 }
 
-/** Such as "PostgreSQL at 10.1.0.10:5433". A server that every site checks is not one that moves. */
-async function unpromotedDatabase(group: GroupConfig): Promise<string | null> {
-  if (group.data !== undefined || group.promote !== null || agentHookMs(group, "promote") !== null)
-    return null;
+/** The checked servers that nothing promotes. A server that every site checks is not one that moves. */
+function unpromotedServers(group: GroupConfig): HostPort[] {
+  if (group.data !== undefined || group.promote !== null || agentHookMs(group, "promote") !== null) return [];
   // A check with a URL speaks HTTP, so only those with a bare port can be a database's.
   const bySite = group.sites.map(({ targets }) =>
     targets
@@ -57,9 +64,19 @@ async function unpromotedDatabase(group: GroupConfig): Promise<string | null> {
       .flatMap(({ probe }) => singleProbes(probe))
       .flatMap(({ probe }) => ("port" in probe ? probe : [])),
   );
-  for (const server of bySite.flat()) {
+  const isShared = (server: HostPort): boolean =>
+    bySite.every((all) => all.some((one) => formatHostPort(one) === formatHostPort(server)));
+  return bySite.flat().filter((server) => !isShared(server));
+}
+
+async function isOutOfReach(addresses: readonly string[]): Promise<boolean> {
+  return addresses.length > 0 && (await answering(addresses)).length === 0;
+}
+
+/** Such as "PostgreSQL at 10.1.0.10:5433". */
+async function databaseAmong(servers: readonly HostPort[]): Promise<string | null> {
+  for (const server of servers) {
     const address = formatHostPort(server);
-    if (bySite.every((all) => all.some((one) => formatHostPort(one) === address))) continue;
     // The command may run where the server cannot be reached.
     if (USUAL_PORTS.includes(server.port)) return `a database at ${address}`;
     const product = await recognizeDatabase(server);

@@ -6,15 +6,25 @@ import { AGENT_PORT } from "../../config/agent-listen.js";
 import { SERVICE_USER } from "../../config/service-user.js";
 import { shellWord } from "../../io/exec/shell-word.js";
 import { addressesOf } from "../../io/net/addresses-of.js";
+import { formatHostPort } from "../../io/net/host-port.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import type { Cli } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
+import { answering } from "../check/round-trip.js";
 import { usageError } from "../exit-codes.js";
 import { type Agent, agentFile, agentsOf } from "./agent-files.js";
 import { copyLines, keepSafe, sshTarget } from "./copy-lines.js";
 import { askSetup, CONFIRM_NOTE, refusal, requireValid, sayTo } from "./dialogue.js";
 import { agentLines, agentPath, allowFirstStart, CONFIG_NAME, witnessLine } from "./first-start.js";
-import { embeddedZone, guidedFile, NO_FENCE, needsAgents, type Setup, withKeyAt } from "./guided-file.js";
+import {
+  embeddedZone,
+  guidedFile,
+  NO_FENCE,
+  needsAgents,
+  PORTS,
+  type Setup,
+  withKeyAt,
+} from "./guided-file.js";
 import { ETC, TLS_FOLDER } from "./options.js";
 import type { InitOptions } from "./questions.js";
 import { createFolder, type Issued, refuseToReplace, save } from "./tls-folder.js";
@@ -35,6 +45,7 @@ export async function writeDeployment(
   const setup = await askSetup(wanted, options, KEY_PATH, cli);
   const agents = agentsOf(setup);
   refuseSharedAddress(setup, agents);
+  if (!options.despiteChecks) await refuseHostsInUse(setup, agents);
   const bySite = new Map<string, string[]>();
   for (const { name, site } of agents)
     if (name !== site) bySite.set(site, [...(bySite.get(site) ?? []), name]);
@@ -104,6 +115,18 @@ function refuseSharedAddress({ move, witnesses }: Setup, agents: readonly Agent[
   if (witnesses.some(({ host }) => host === address))
     throw usageError(
       `--witnesses has ${address}, which is the address that moves: give that machine's own; nothing was written`,
+    );
+}
+
+/** The printed commands would replace the files and certificates of a cluster that runs there. */
+async function refuseHostsInUse({ witnesses }: Setup, agents: readonly Agent[]): Promise<void> {
+  const [used] = await answering([
+    ...witnesses.map(({ host }) => formatHostPort({ host, port: PORTS.admin })),
+    ...agents.map(({ host }) => formatHostPort({ host, port: AGENT_PORT })),
+  ]);
+  if (used !== undefined)
+    throw usageError(
+      `something already listens at ${used}, and the commands would overwrite a cluster that runs there: give that cluster the service with \`pointsman add\`, or stop it first; nothing was written`,
     );
 }
 

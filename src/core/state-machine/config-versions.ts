@@ -15,10 +15,7 @@ import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 /** Why an operator's change to version `base` is refused regardless of its content; null if it is not. */
 export function changeRefusal(state: State, base: number): Refusal | null {
   if (configSourceOf(state) === "cluster") return baseRefusal(state, base);
-  return refuse(
-    "config_in_files",
-    "this cluster takes its configuration from the witnesses' files: change those, or run `pointsman config adopt` first",
-  );
+  return refuse("config_in_files", "this cluster has not stored its founding file yet; try again");
 }
 
 /** Why the source of the configuration cannot be changed as requested; null if it can. */

@@ -42,18 +42,20 @@ export interface Configured {
   linesFor(list: string): readonly string[];
 }
 
-/** Never rejects: the kind's own check reports files that cannot be read. */
+/** Never rejects. A server without its files does not run; any other failure is a finding. */
 export async function findExposures(
   reading: Promise<Configured | null>,
   { config, place }: { readonly config: ServerConfig; readonly place: DatabasePlace },
 ): Promise<Exposure[]> {
-  const configured = await reading.catch(() => null);
-  if (configured === null) return [];
+  const configured = await reading.catch((error: Error) => error);
+  if (configured === null || ("code" in configured && configured.code === "ENOENT")) return [];
+  const found = (message: string, isOpenToAll = false, code = "database_setup"): Exposure[] => [
+    { fault: { code, message, blocks: false }, isOpenToAll },
+  ];
+  if (configured instanceof Error)
+    return found(`cannot tell where the server listens: ${configured.message}`, false, "database_caution");
   const { syntax, text, before, needsNoPassword = false } = configured;
   const list = await readList(syntax, text);
-  const found = (message: string, isOpenToAll = false): Exposure[] => [
-    { fault: { code: "database_setup", message, blocks: false }, isOpenToAll },
-  ];
   if (!list.some(({ addresses }) => addresses.some(isWildcard))) {
     for (const address of virtualAddresses(place).filter((one) => names(list, one))) {
       const setting = await nonlocalBindFor(address);

@@ -15,12 +15,15 @@ export class UnstatedFences {
 
   /** Never rejects. */
   async check({ config, configVersions }: State): Promise<void> {
-    const hasUnfenced = config?.groups.some(({ fence }) => fence.kind === "none") === true;
-    const packed = hasUnfenced ? (configVersions?.at(-1)?.text ?? null) : null;
+    const unfenced = config?.groups.flatMap(({ id, fence }) => (fence.kind === "none" ? id : [])) ?? [];
+    const packed = unfenced.length > 0 ? (configVersions?.at(-1)?.text ?? null) : null;
     if (packed === this.#packed) return;
     this.#packed = packed;
     const text = unpackText(packed);
     const read = text === null ? null : await parseInChild("edit", text, "the configuration");
-    if (packed === this.#packed) this.#groups = read?.kind === "accepted" ? groupsLackingFence(read) : [];
+    if (packed !== this.#packed) return;
+    if (read?.kind === "accepted") this.#groups = groupsLackingFence(read);
+    // Without a readable text, nobody is known to have chosen `fence: none`.
+    else this.#groups = packed === null ? [] : unfenced;
   }
 }

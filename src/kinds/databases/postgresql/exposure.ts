@@ -21,14 +21,14 @@ export async function configuredList(files: Installation): Promise<Configured | 
     ? earlier !== undefined
     : paragraph !== undefined && (APPENDED.test(paragraph) || !APPENDED.test(rest));
   // An operator may have appended the same line, but only the guided setup names a port in the password file.
-  const passwords = await readFile(join((await files.owner()).home, ".pgpass"), "utf8").catch(() => "");
-  const isGuided = /^\*:\d+:\*:pointsman:/m.test(passwords);
+  const isGuided = async (): Promise<boolean> =>
+    /^\*:\d+:\*:pointsman:/m.test(await readFile(join((await files.owner()).home, ".pgpass"), "utf8"));
   const before = earlier?.value ?? "localhost";
   return {
     syntax: POSTGRESQL_LIST,
     text: line.value,
     file: line.file,
-    before: isGuided && isAppended && line.value === "*" && before !== "*" ? before : null,
+    before: isAppended && line.value === "*" && before !== "*" && (await isGuided()) ? before : null,
     linesFor: (list) => [`listen_addresses = '${list}'`],
   };
 }
