@@ -183,6 +183,11 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
       await a.shows("status", /ready: would fail over to a/);
       await lab.undisturbed("b");
     });
+    await act(t, "the primary refuses to remove the package, and goes on serving", async () => {
+      await assert.rejects(lab.machine("web-b").run("dpkg --remove pointsman"), /this host serves shop/);
+      await lab.machine("web-b").run("systemctl is-active pointsman-agent");
+      await lab.undisturbed("b");
+    });
     await act(t, "removing the package keeps the fence, and says how to lift it", async () => {
       const ask = (): Promise<string> => lab.machine("web-b").run(`curl -sSm 3 ${MACHINES["web-a"][0]}`);
       const said = await lab.machine("web-a").run("dpkg --purge pointsman");
