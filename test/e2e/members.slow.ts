@@ -9,6 +9,7 @@ import assert from "node:assert/strict";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { AdminClient } from "../../src/client/admin-client.js";
 import type { MemberReport, MembersReport } from "../../src/core/model/admin.js";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
@@ -177,21 +178,28 @@ test("members come and go under load with a state of 50 MB, and no acknowledged 
         tell(`${gone} votes from another address`);
       });
 
-      await act(t, "each witness restarts with a file that lists the present members", async () => {
-        const seen = await reported(cluster, "no change is running", ({ changeRunning }) => !changeRunning);
-        const present = seen.members.map(({ member }) => member.witness as string);
-        await cluster.spreadDocument(present, 1);
-        for (const id of present) {
-          await cluster.stop(id);
-          await cluster.startWitness(id);
-          await cluster.leader(present);
-        }
-        await until("all have the new document", async () => {
-          const reports = await Promise.all(present.map((id) => cluster.status(id)));
-          return reports.every((status) => status.configVersion === 1 && !status.configDiffers);
-        });
-        tell("all have the new document");
-      });
+      await act(
+        t,
+        "a file that lists the present members is applied, and each witness restarts with it",
+        async () => {
+          const seen = await reported(cluster, "no change is running", ({ changeRunning }) => !changeRunning);
+          const present = seen.members.map(({ member }) => member.witness as string);
+          await cluster.spreadDocument(present, 1);
+          const address = join(cluster.place(seen.leader ?? "").data, "admin.sock");
+          const document = cluster.document(present);
+          await new AdminClient({ address, timeoutMs: 60_000 }).applyConfig({ document, despiteTrial: true });
+          for (const id of present) {
+            await cluster.stop(id);
+            await cluster.startWitness(id);
+            await cluster.leader(present);
+          }
+          await until("all have the new document", async () => {
+            const reports = await Promise.all(present.map((id) => cluster.status(id)));
+            return reports.every((status) => status.configVersion === 2 && !status.configDiffers);
+          });
+          tell("all have the new document");
+        },
+      );
     } finally {
       await writers.stop();
     }

@@ -4,7 +4,7 @@
  * Every command is a compare-and-set on node ids, which are never reused: a command from a deposed leader finds its id
  * taken or gone, and does nothing. Raft's own configuration follows the accepted commands (`confChangeOf`), so the two
  * cannot diverge. Changing the voters also changes the replicated configuration, because majorities of opinions are
- * counted over its witnesses; the operators' files catch up with a higher version.
+ * counted over its witnesses.
  */
 
 import { type NodeId, nodeId } from "../base/ids.js";
@@ -286,7 +286,7 @@ function withVoters(state: State, stamp: Stamp, left: Member | null, joined: Mem
   return {
     ...state,
     config: { ...config, witnesses },
-    // No file matches the replicated configuration until one with a higher version does; status reports that.
+    // No file matches the replicated configuration any more.
     configHash: sameWitnesses(config.witnesses, witnesses) ? state.configHash : `members-${stamp.index}`,
     witnesses: records,
   };
