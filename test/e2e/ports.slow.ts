@@ -180,6 +180,8 @@ test(
         },
       );
       await act(t, "the line in the message mends it, and no client notices the reload", async () => {
+        // SIGHUP would end a program that is still starting.
+        await until("the program runs", () => a.run("curl -fs 127.0.0.1:8090"));
         await a.run("systemctl kill --signal HUP app");
         await answered({ ab: "8080/udp" });
         for (const host of [a, b]) {
