@@ -31,7 +31,7 @@ const GUIDE = (read("database-files").replace(/^## MySQL.*/ms, "") + read("postg
   .replaceAll("eth0", "lan0");
 const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
 const [NONLOCAL = "", BOTH = "", AT_A = "", AT_B = "", INIT = "", DATABASE = "", ...REST] = BLOCKS;
-const [ENABLE = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
+const [ENABLE = "", CHECK = "", KILL = "", MOVE_BACK = "", INTENDED = "", BY_HAND = "", ...UNTESTED] = REST;
 /** Replaces what `init` wrote, so that each scene chooses its own. */
 const DATA = "data: { loss: none }";
 const UNITS = "pointsman agent units\nsystemctl reload pointsman-agent\n";
@@ -185,8 +185,31 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
     await a.run(KILL);
     await operator.settled("b");
   });
-  await act(t, "the group moves back", async () => {
+  await act(t, "a move back that would empty an unlogged table is refused", async () => {
+    await operator.sql("b", "create unlogged table sessions as select 1");
+    const dryRun = ["switchover", GROUP, "--to", "a", "--dry-run"];
+    await until(
+      "the refusal names the remedy",
+      async () =>
+        JSON.stringify(await operator.on.command("c", dryRun)).includes("`unlogged tables in postgres`"),
+      { everyMs: 1000 },
+    );
+    await assert.rejects(operator.type(MOVE_BACK), /would empty/);
+  });
+  await act(t, "the group moves back once that is intended", async () => {
+    for (const host of [a, b]) {
+      appendFileSync(host.outside(AGENT_FILE), `    ${INTENDED.replace("shop", "postgres")}`);
+      await host.run("systemctl reload pointsman-agent");
+    }
+    await until(
+      "the move is allowed",
+      () => operator.type(`pointsman switchover ${GROUP} --to a --dry-run`),
+      {
+        everyMs: 1000,
+      },
+    );
     await operator.type(MOVE_BACK);
+    await operator.sql("a", "drop table sessions");
     await operator.settled("a");
   });
   await act(t, "a reload and a restart of the agent stop nothing", () =>
