@@ -185,13 +185,12 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
     await a.run(KILL);
     await operator.settled("b");
   });
+  const plan = (): Promise<string> => operator.type(`pointsman plan ${GROUP} --to a --json`);
   await act(t, "a move back that would empty an unlogged table is refused", async () => {
     await operator.sql("b", "create unlogged table sessions as select 1");
-    const dryRun = ["switchover", GROUP, "--to", "a", "--dry-run"];
     await until(
-      "the refusal names the remedy",
-      async () =>
-        JSON.stringify(await operator.on.command("c", dryRun)).includes("`unlogged tables in postgres`"),
+      "the plan names the remedy",
+      async () => (await plan()).includes("`unlogged tables in postgres`"),
       { everyMs: 1000 },
     );
     await assert.rejects(operator.type(MOVE_BACK), /would empty/);
@@ -201,13 +200,9 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
       appendFileSync(host.outside(AGENT_FILE), `    ${INTENDED.replace("shop", "postgres")}`);
       await host.run("systemctl reload pointsman-agent");
     }
-    await until(
-      "the move is allowed",
-      () => operator.type(`pointsman switchover ${GROUP} --to a --dry-run`),
-      {
-        everyMs: 1000,
-      },
-    );
+    await until("the move is allowed", async () => JSON.parse(await plan()).refusal === null, {
+      everyMs: 1000,
+    });
     await operator.type(MOVE_BACK);
     await operator.sql("a", "drop table sessions");
     await operator.settled("a");
