@@ -38,6 +38,12 @@ interface OnGroup extends WithSession {
   readonly ifEpoch?: Epoch;
 }
 
+/** A write that overrides what other people have decided. */
+interface Overriding extends OnGroup {
+  /** The log index as of which the client saw the group. A later proposal, rejection or hold makes it `outdated`. */
+  readonly ifIndex?: LogIndex;
+}
+
 export type AdminRequest =
   /** `linearizable`: confirm with a quorum first (ReadIndex), else the witness's own applied state. */
   | { readonly kind: "status"; readonly linearizable: boolean; readonly filter?: StatusFilter }
@@ -68,7 +74,7 @@ export type AdminRequest =
       readonly by: string;
       readonly reason: string;
     } & OnGroup)
-  | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & OnGroup)
+  | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & Overriding)
   /** Retry the rejoin of a site's database now. `discard`: give up the writes that it is waiting with. */
   | ({
       readonly kind: "rejoin";
@@ -88,7 +94,7 @@ export type AdminRequest =
       readonly to: SiteId | null;
       readonly by: string;
       readonly reason: string;
-    } & OnGroup)
+    } & Overriding)
   | ({
       readonly kind: "reject";
       readonly group: string;

@@ -71,7 +71,7 @@ export function requireApproval(input: PolicyInput, wanted: Wanted): Decision {
     return { kind: "stay", standing: say("rejected", message) };
   }
   const left = duration(proposal.expiresAtMs - input.nowMs);
-  const message = `${what} waits for approval, for ${left} more: ${wanted.reason}`;
+  const message = `${what} waits for approval, and is proposed again if nobody answers within ${left}: ${wanted.reason}`;
   return { kind: "stay", standing: say("awaits_approval", message) };
 }
 

@@ -11,7 +11,7 @@ import { GroupPage, MovePage } from "./group.js";
 import { type Data, isWall, page, shownGroup, start, stored, update } from "./live.js";
 import { isSecure, LoginPage, logOut, openLogin } from "./login.js";
 import { EventsPage, OverviewPage, ReadinessPage, WitnessesPage } from "./overview.js";
-import { clock, Headline, OtherWitnesses, Prose, zone } from "./parts.js";
+import { clock, Headline, OtherWitnesses, Prose, waitingText, zone } from "./parts.js";
 
 const PAGES = [
   ["", "Groups"],
@@ -28,6 +28,13 @@ function App(): VNode {
     <>
       <header>
         {data !== null && <WarningBar data={data} />}
+        {page.failure !== null && (
+          <div class="cut">
+            <div class="wrap">
+              <b role="alert">{page.failure}</b>
+            </div>
+          </div>
+        )}
         <Bar data={data} />
       </header>
       <main class={oldMs === null ? "wrap" : "wrap old"}>
@@ -49,7 +56,7 @@ function View({ data }: { readonly data: Data | null }): VNode {
   if (first === "witnesses") return <WitnessesPage data={data} />;
   if (first === "events") return <EventsPage data={data} />;
   if (group === undefined) return <OverviewPage data={data} />;
-  if (detail === undefined) return <Headline answer={{ tone: "wait", headline: group, text: "Loading…" }} />;
+  if (detail === undefined) return <Headline answer={{ tone: "wait", headline: group, text: waitingText() }} />;
   if (typeof detail === "string")
     return <Headline answer={{ tone: "unknown", headline: "Not found", text: detail }} />;
   if (moves === undefined || detail.move === null) return <GroupPage data={data} group={detail} />;
@@ -62,13 +69,16 @@ function NoData(): VNode {
 }
 
 /** The yellow bar. Only its first words are announced: the age changes every second. */
-function WarningBar({ data: { cluster, now } }: { readonly data: Data }): VNode | null {
-  if (page.oldMs === null && cluster.doubts.length === 0) return null;
+function WarningBar({ data: { cluster, now, overview } }: { readonly data: Data }): VNode | null {
+  // A move's page is about the past, so nothing else on it says that the leader is gone.
+  const isUnsaid = cluster.leader === null && page.path[2] === "moves";
+  const doubts = [...(isUnsaid ? [overview.answer.headline] : []), ...cluster.doubts];
+  if (page.oldMs === null && doubts.length === 0) return null;
   return (
     <div class="cut">
       <div class="wrap">
         {page.oldMs === null ? (
-          cluster.doubts.map((doubt) => (
+          doubts.map((doubt) => (
             <b>
               <Prose text={doubt} />
             </b>

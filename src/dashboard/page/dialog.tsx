@@ -1,8 +1,8 @@
 /**
  * The action buttons, and the dialog that shows the facts before each action.
  *
- * A request carries the epoch and target that were shown, so it has no effect once they are out of date. It also has a
- * session id, so it can be retried if its response is lost and is still executed only once.
+ * A request carries the epoch, log index and target that were shown, so it has no effect once they are out of date. It
+ * also has a session id, so it can be retried if its response is lost and is still executed only once.
  */
 import { type ComponentChildren, h, type VNode } from "preact";
 import type { PlanPreview } from "../../core/model/admin.js";
@@ -37,6 +37,7 @@ function openDialog(kind: Dialog["kind"], group: GroupView, to: string | null = 
       kind,
       to,
       epoch: group.epoch,
+      index: shownIndex(),
       plan: null,
       text: "",
       typed: "",
@@ -47,6 +48,10 @@ function openDialog(kind: Dialog["kind"], group: GroupView, to: string | null = 
     },
   });
   if (kind === "switchover" || kind === "approve") void followPlan(group.id, opened);
+}
+
+function shownIndex(): number {
+  return page.data?.now.recordIndex ?? 0;
 }
 
 function change(part: Partial<Dialog>): void {
@@ -116,6 +121,7 @@ function asShownNow(): Partial<Dialog> {
   const isProposal = page.dialog?.kind === "approve" || page.dialog?.kind === "reject";
   return {
     epoch: group.epoch,
+    index: shownIndex(),
     typed: "",
     primaryDown: false,
     ...(isProposal && group.actions.proposal && { to: group.actions.proposal.to }),
@@ -174,7 +180,7 @@ export function ActionButtons({
       )}
       {hold !== null && button("hold", abort === null ? "Hold" : "Hold after this move")}
       {resume !== null && button("resume", "Resume", null, group.advice !== null)}
-      {proposal?.isRejected === false && button("reject", "Reject", proposal.to)}
+      {proposal?.rejection === null && button("reject", "Reject", proposal.to)}
       {proposal !== null && button("approve", "Approve", proposal.to, true)}
       {moveTo.map((site) => button("switchover", `Move to ${site}`, site))}
     </div>
@@ -184,6 +190,8 @@ export function ActionButtons({
 /** What one dialog says and asks. */
 interface Question {
   readonly title: string;
+  /** What another person has decided against it. */
+  readonly warning?: string;
   readonly facts: readonly string[];
   /** Why it cannot be done now; null: it can. */
   readonly obstacle: string | null;
@@ -255,9 +263,10 @@ function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Questi
       return {
         title: `Approve the move of ${id} to ${to}?`,
         facts: proposed,
+        ...(proposal?.rejection && { warning: proposal.rejection }),
         obstacle: unproposed,
         reason: "none",
-        button: `Approve: move ${id} to ${to}`,
+        button: `Approve${proposal?.rejection ? " despite the rejection" : ""}: move ${id} to ${to}`,
         command: `approve ${id} --to ${to}`,
         // The plan is that of a switchover; a failover drains nothing.
         skipsDrain: proposal?.isPlanned !== true,
@@ -283,7 +292,7 @@ function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Questi
     case "resume":
       return {
         title: `Resume ${id}?`,
-        facts: [actions.resume ?? ""],
+        facts: actions.resume ?? [],
         obstacle: actions.resume === null ? "There is nothing to resume." : null,
         reason: "none",
         button: `Resume ${id}`,
@@ -307,6 +316,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
   if (typeof group !== "object") return null;
   const {
     title,
+    warning,
     facts,
     obstacle,
     reason,
@@ -324,6 +334,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
     kind,
     group: group.id,
     ifEpoch: dialog.epoch,
+    ifIndex: dialog.index,
     reason: text,
     despiteChecks,
     primaryDown: dialog.primaryDown,
@@ -345,6 +356,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
       isOff={why !== null || !isComplete}
       submit={() => act(request)}
     >
+      {warning !== undefined && <p class="obstacle">{warning}</p>}
       {isCurrent &&
         facts.map((fact) => (
           <p>

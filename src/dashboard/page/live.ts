@@ -27,6 +27,8 @@ export interface Dialog {
   readonly to: string | null;
   /** The group's epoch, as it was shown. */
   readonly epoch: number;
+  /** The log index of the newest record at that time. */
+  readonly index: number;
   readonly plan: PlanPreview | null;
   /** The reason. */
   readonly text: string;
@@ -54,6 +56,8 @@ export interface Page {
   /** The records on the events page. */
   readonly records: readonly RecordView[] | null;
   readonly dialog: Dialog | null;
+  /** What has just failed, outside a dialog. */
+  readonly failure: string | null;
   readonly isLocalTime: boolean;
 }
 
@@ -67,6 +71,7 @@ export const page: Page = {
   oldMs: null,
   records: null,
   dialog: null,
+  failure: null,
   isLocalTime: false,
 };
 
@@ -82,6 +87,8 @@ export function setFilter(name: string, value: string): void {
   const query = new URLSearchParams(page.query);
   if (value === "") query.delete(name);
   else query.set(name, value);
+  // The address changes a moment later, and a search box must not be drawn with its former text meanwhile.
+  Object.assign(page, { query });
   location.replace(`#/${page.path.map(encodeURIComponent).join("/")}${query.size === 0 ? "" : `?${query}`}`);
 }
 
@@ -158,7 +165,7 @@ export function start(render: () => void): void {
     const before = page.path.join("/");
     Object.assign(page, address());
     if (page.path.join("/") !== before) {
-      Object.assign(page, { dialog: null, login: null, records: null });
+      Object.assign(page, { dialog: null, failure: null, login: null, records: null });
       link.recordsKey = "";
       scrollTo(0, 0);
     }
@@ -225,7 +232,7 @@ async function poll(): Promise<void> {
       const login = await ask<object>("session", { method: "POST", body: { token } });
       if (login === null || !isRefused(login) || login.isPassing) return;
     }
-    return update({ denied: answer.message, data: null, oldMs: null });
+    return update({ denied: answer.message, data: null, oldMs: null, dialog: null });
   }
   // The witness's clock may have been set, or another witness may answer under the same name.
   link.offsetMs = performance.now() - answer.now.wallMs;
@@ -264,6 +271,8 @@ function show(frame: Frame): void {
     data: { now, viewer, cluster, overview, rows, ...(detail && { detail }) },
     denied: null,
     oldMs: oldMs(),
+    // Another tab may have logged in as somebody else.
+    ...(viewer.name !== page.data?.viewer.name && { dialog: null }),
   });
   if (topic() !== link.topic) connect();
   void loadRecords();

@@ -23,7 +23,9 @@ async function logIn(token: string): Promise<void> {
 
 export async function logOut(): Promise<void> {
   stored("wall", "");
-  await ask("session", { method: "DELETE", body: {} });
+  const answer = await ask<object>("session", { method: "DELETE", body: {} });
+  const isOut = answer !== null && !isRefused(answer);
+  update({ failure: isOut ? null : "You are still logged in: the witness has not confirmed the logout. Try again." });
   connect();
 }
 

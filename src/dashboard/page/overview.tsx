@@ -14,6 +14,7 @@ import {
   Prose,
   Records,
   Then,
+  waitingText,
 } from "./parts.js";
 
 /** Above this number of rows, groups without problems are collapsed. */
@@ -222,7 +223,7 @@ function Search({ name, label }: { readonly name: string; readonly label: string
       type="search"
       aria-label={label}
       placeholder={label}
-      defaultValue={page.query.get(name) ?? ""}
+      value={page.query.get(name) ?? ""}
       onInput={({ currentTarget }) => setFilter(name, currentTarget.value)}
     />
   );
@@ -533,7 +534,7 @@ export function EventsPage({ data }: { readonly data: Data }): VNode {
         <Records records={records ?? []} />
         <p class="more">
           {records === undefined
-            ? "Loading…"
+            ? waitingText()
             : `${records.length} of the newest ${page.records?.length} events. The download has all that are kept.`}
         </p>
       </section>

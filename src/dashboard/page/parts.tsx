@@ -2,7 +2,7 @@
 
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
 import type { Point, RecordView, Summary, Tone, WitnessView } from "../server/view.js";
-import { page, withKey } from "./live.js";
+import { page, update, withKey } from "./live.js";
 
 const SHAPES: Readonly<Record<Tone, readonly [word: string, path: string]>> = {
   fine: ["fine", "M5 12.5l4.6 4.6L19 7.4"],
@@ -68,11 +68,21 @@ export function Then(): VNode | null {
   return oldMs === null || data === null ? null : <span class="then">At {clock(data.now.wallMs)}: </span>;
 }
 
-/** Text from the witness, with a block for each line, and `commands` as code. Nothing in it is read as HTML. */
+/** A command in backticks, or a page of the manual. Other backticks stay, since a person may have typed them. */
+const MARKED = /`((?:sudo )?pointsman [^`]+)`|(?<![\w/])(docs\/[a-z\d/-]+\.md)/;
+
+/** Text from the witness, with a block for each line. Nothing in it is read as HTML. */
 export function Prose({ text }: { readonly text: string }): VNode {
-  const lines = text
-    .split("\n")
-    .map((line) => line.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : <code>{part}</code>)));
+  const shown = (part: string | undefined, at: number): ComponentChildren => {
+    if (part === undefined || at % 3 === 0) return part;
+    if (at % 3 === 1) return <code>{part}</code>;
+    return (
+      <a href={withKey(`api/manual?page=${part}`)} target="_blank" rel="noreferrer">
+        {part}
+      </a>
+    );
+  };
+  const lines = text.split("\n").map((line) => line.split(MARKED).map(shown));
   return <>{lines.length === 1 ? lines : lines.map((line) => <span class="line">{line} </span>)}</>;
 }
 
@@ -200,10 +210,13 @@ export function Download(props: {
   readonly label: string;
 }): VNode {
   const save = async (): Promise<void> => {
-    const response = await fetch(withKey(props.path)).catch(() => null);
-    // The browser then shows what is wrong.
-    if (response?.ok !== true) return location.assign(withKey(props.path));
-    const href = URL.createObjectURL(await response.blob());
+    const file = await fetch(withKey(props.path))
+      .then((response) => (response.ok ? response.blob() : null))
+      .catch(() => null);
+    const failure = `${props.name} was not saved, because this witness did not send it. Try another witness.`;
+    update({ failure: file === null ? failure : null });
+    if (file === null) return;
+    const href = URL.createObjectURL(file);
     Object.assign(document.createElement("a"), { href, download: props.name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);
   };
@@ -212,6 +225,11 @@ export function Download(props: {
       {props.label}
     </button>
   );
+}
+
+/** Stands in for what has been asked for, and has not come. */
+export function waitingText(): string {
+  return page.oldMs === null ? "Loading…" : "This witness does not answer: open another one.";
 }
 
 export function groupLink(group: string, epoch?: number): string {

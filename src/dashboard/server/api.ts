@@ -2,6 +2,7 @@
  * The API under `api/`: the state, its changes as server-sent events, plans, records, actions and logins. Requests that
  * the admin API also has are parsed and handled the same way.
  */
+import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type AdminRequest, type Refusal, refuse } from "../../core/model/admin.js";
 import { isSafeToRetry, type RefusalCode } from "../../core/model/code.js";
@@ -22,6 +23,7 @@ import type { AskWitness } from "./messages.js";
 import type { Topic } from "./renderer.js";
 import type { Act, Refused, Viewer } from "./view.js";
 
+const PACKAGE = new URL("../../../../", import.meta.url);
 const JSON_TYPE = "application/json; charset=utf-8";
 /** The body of a request must arrive within this time. Unit: ms. */
 const BODY_MS = 10_000;
@@ -71,6 +73,7 @@ export class Api {
       ["GET plan", (one) => this.#read(one, this.#plan)],
       ["GET history", (one) => this.#read(one, this.#history)],
       ["GET move", (one) => this.#read(one, this.#move)],
+      ["GET manual", (one) => this.#read(one, this.#manual)],
       ["POST act", (one) => this.#write(one, this.#act)],
       ["POST session", (one) => this.#write(one, this.#logIn)],
       ["DELETE session", (one) => this.#write(one, this.#logOut)],
@@ -175,6 +178,16 @@ export class Api {
     return null;
   }
 
+  /** A page of the installed manual, to which advice refers. */
+  async #manual({ response, query }: Call): Promise<Refusal | null> {
+    const path = query.get("page") ?? "";
+    const isPage = /^docs(\/[a-z\d-]+)+\.md$/.test(path);
+    const text = isPage ? await readFile(new URL(path, PACKAGE)).catch(() => null) : null;
+    if (text === null) return refuse("invalid", "page is not in the manual: give one such as docs/start/install.md");
+    response.setHeader("content-type", "text/plain; charset=utf-8").end(text);
+    return null;
+  }
+
   async #act({ request, response }: Call, body: WireObject): Promise<Refusal | null> {
     const viewer = await this.#parts.access.viewerOf(request, "operator");
     if ("kind" in viewer) return viewer;
@@ -185,6 +198,7 @@ export class Api {
       "ifEpoch",
       "session",
       ...(method === "Approve" || method === "Reject" ? ["to"] : []),
+      ...(method === "Approve" || method === "Resume" ? ["ifIndex"] : []),
     ].find((field) => body[field] == null);
     if (missing !== undefined)
       return refuse(

@@ -33,7 +33,7 @@ import { formatPolicyStatus } from "../../text/status.js";
 import { formatGaps } from "../../text/warnings.js";
 import { listed, plural, span } from "../../text/words.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
-import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
+import { brief, lastLines, reasonOf, remedyOf, sentence, stopped } from "./words.js";
 
 export interface GroupFacts extends Wording {
   readonly row: Row;
@@ -92,11 +92,14 @@ export function groupFacts(
         : moving(report, history, running, nowMs);
   const wording = unserved === null ? inside : notServed(unserved, inside, report);
   const { state, status } = wording;
+  const outcome = outcomeOf(report, nowMs);
   const onHold = report.group.mode === "hold";
   const site = running?.to ?? observed?.site ?? ticket.site;
   const readiness = running === null ? readinessOf(report) : null;
   return {
     ...wording,
+    // Once the old site is back, nothing else on the first screen says why the group left it.
+    ...(plan && outcome && !withoutService && { detail: `${reasonOf(plan)}\n${wording.detail}` }),
     row: {
       id,
       state,
@@ -117,7 +120,7 @@ export function groupFacts(
     })),
     origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,
     agents: agentsOf(report),
-    outcome: outcomeOf(report, nowMs),
+    outcome,
     isServed: isServed(report),
     unserved,
   };
@@ -188,7 +191,7 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
       state: "moving",
       status,
       headline,
-      detail: `${sentence(brief(plan.reason))} ${at}${stop === null ? "" : ` ${sentence(stop)}`}`,
+      detail: `${reasonOf(plan)} ${at}${stop === null ? "" : ` ${sentence(stop)}`}`,
       progress,
     };
   }
@@ -267,7 +270,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       state: "approval",
       status: `waits for approval: ${proposal.from ?? "no site"} → ${proposal.to}`,
       headline: `${id} ${withoutService ? "is down and " : ""}waits for your approval`,
-      detail: `A ${proposal.plan} to ${proposal.to} was proposed ${span(nowMs - proposal.proposedAtMs)} ago: ${stopped(brief(proposal.reason))}`,
+      detail: `A ${proposal.plan} to ${proposal.to} was proposed ${span(nowMs - proposal.proposedAtMs)} ago: ${stopped(proposal.reason)}`,
       advice: `Approve the ${proposal.plan} to ${proposal.to}, or reject it.`,
     };
   }

@@ -1,5 +1,6 @@
 /** The page of one group: what happens, where clients are sent, why, what each witness sees, and its past. Pure. */
 
+import { formatHold } from "../../text/hold.js";
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
 import type { AgentFailsafe, FailsafeStatus } from "../../core/model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
@@ -28,7 +29,7 @@ import { lanesOf } from "./lanes.js";
 import { allMoves, moveLine, moveView } from "./move-view.js";
 import { TONE_OF_STATE } from "./overview.js";
 import type { Actions, GroupView, Point, SiteView } from "./view.js";
-import { recordView, sentence } from "./words.js";
+import { reasonOf, recordView, sentence, stopped } from "./words.js";
 
 const RECORDS = 6;
 const MARKS = { down: "✕", approval: "!", moving: "→", warning: "!", hold: "!", fine: "✓" } as const;
@@ -231,7 +232,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
   if (plan !== null)
     return {
       title: "Why it moves",
-      points: [{ tone: "move", text: sentence(plan.reason), notes: [`decided by ${plan.by}`] }, ...troubles],
+      points: [{ tone: "move", text: reasonOf(plan), notes: [`decided by ${plan.by}`] }, ...troubles],
     };
   const now: Point = {
     tone: standing.noteworthy ? "care" : "fine",
@@ -345,6 +346,10 @@ function actionsOf(
   const refusal = aborted?.kind === "refused" ? aborted : null;
   const isDown = report.sites.some(({ site, verdict }) => site === proposal?.from && verdict === "down");
   const isObserved = observedOf(report) !== null;
+  const rejected = proposal?.rejected ?? null;
+  const rejection =
+    rejected &&
+    `The move to ${proposal?.to} was rejected by ${rejected.by} ${span(nowMs - rejected.atMs)} ago: ${stopped(rejected.reason)}`;
   return {
     moveTo:
       plan !== null || isObserved
@@ -358,9 +363,11 @@ function actionsOf(
     resume:
       then === undefined
         ? null
-        : then.action === "switch"
-          ? `This would begin at once: ${then.message}.`
-          : `Nothing would begin at once: ${then.message}.`,
+        : [
+            ...(mode === "hold" ? [stopped(`${id} is ${formatHold(current, nowMs)}: ${current.holdReason}`)] : []),
+            ...(rejection === null ? [] : [rejection]),
+            `${then.action === "switch" ? "This" : "Nothing"} would begin at once: ${then.message}.`,
+          ],
     abort:
       plan === null
         ? null
@@ -380,7 +387,7 @@ function actionsOf(
       ifRejected: isDown
         ? `${id} stays at ${proposal.from}, which is down: its clients stay without service.`
         : `${id} stays where it is.`,
-      isRejected: proposal.rejected !== null,
+      rejection,
     },
   };
 }

@@ -111,10 +111,11 @@ function causeOf(sites: readonly SiteCount[], lost: readonly string[]): string {
   return `${worst.down} of ${worst.groups} groups ${worst.down === 1 ? "has" : "have"} problems at ${worst.site}. `;
 }
 
-/** Recent moves take the headline, and the present state follows. */
+/** One recent move takes the headline. Several would bury the present state, so they follow it. */
 function withOutcomes(answer: Summary, groups: readonly AnswerGroup[]): Summary {
   const outcomes = groups.flatMap(({ outcome }) => outcome ?? []);
   if (outcomes.length === 0) return answer;
+  if (outcomes.length > 1) return { ...answer, text: `${formatOutcomes(outcomes)}.\n${answer.text}` };
   return { ...answer, headline: `${formatOutcomes(outcomes)}.`, text: answer.headline };
 }
 

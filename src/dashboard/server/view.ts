@@ -203,7 +203,8 @@ export interface Actions {
   /** What clients notice of a planned move. */
   readonly moveEffect: string;
   readonly hold: string | null;
-  readonly resume: string | null;
+  /** What it would end, and what would follow. */
+  readonly resume: readonly string[] | null;
   readonly abort: { readonly isPossible: boolean; readonly text: string } | null;
   readonly proposal: {
     readonly to: string;
@@ -212,7 +213,8 @@ export interface Actions {
     /** The old site works, and is drained first. */
     readonly isPlanned: boolean;
     readonly ifRejected: string;
-    readonly isRejected: boolean;
+    /** Who has rejected it, when and why. */
+    readonly rejection: string | null;
   } | null;
 }
 
@@ -284,6 +286,8 @@ export interface Act {
   readonly kind: "switchover" | "approve" | "reject" | "hold" | "resume" | "abort";
   readonly group: string;
   readonly ifEpoch: number;
+  /** The newest record when the dialog was opened. */
+  readonly ifIndex: number;
   readonly to?: string;
   /** How long a hold lasts; absent: until it is resumed. */
   readonly forMs?: number;

@@ -1,6 +1,6 @@
 /** Small pieces of wording that the dashboard's views share. */
 
-import type { AuditRecord } from "../../core/model/state.js";
+import type { AuditRecord, Plan } from "../../core/model/state.js";
 import { STEPS } from "../../text/codes/steps.js";
 import { REMEDY } from "../../text/codes/table.js";
 import type { RecordView } from "./view.js";
@@ -32,6 +32,11 @@ export function capital(text: string): string {
 /** With a full stop. */
 export function stopped(text: string): string {
   return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+/** Why a plan was decided, with a person's words exactly as they were typed. */
+export function reasonOf({ reason }: Pick<Plan, "reason">): string {
+  return stopped(`Reason: ${reason}`);
 }
 
 /** Removes the parts in brackets; the group's page shows them in full. */

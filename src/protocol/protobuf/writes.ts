@@ -18,6 +18,7 @@ import {
   counted,
   epochCount,
   flag,
+  indexCount,
   list,
   message,
   nullable,
@@ -91,6 +92,7 @@ export function writeTables(fields: WriteFields): WriteTables {
   const witness = branded(witnessId, group);
   const servers = { metrics: optional(address), dashboard: optional(address) };
   const ifEpoch = optional(epochCount);
+  const ifIndex = optional(indexCount);
   return {
     switchover: {
       group,
@@ -103,7 +105,7 @@ export function writeTables(fields: WriteFields): WriteTables {
       ifEpoch,
     },
     hold: { group, by, reason: requiredReason, forMs: optional(holdMs), ifEpoch },
-    resume: { group, by, ifEpoch },
+    resume: { group, by, ifEpoch, ifIndex },
     rejoin: {
       group,
       site,
@@ -113,7 +115,7 @@ export function writeTables(fields: WriteFields): WriteTables {
       by,
       ifEpoch,
     },
-    approve: { group, to: nullable(site), by, reason, ifEpoch },
+    approve: { group, to: nullable(site), by, reason, ifEpoch, ifIndex },
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
     abort: { group, by, reason, ifEpoch },
     maintenance: { site, active: flag, by, reason },

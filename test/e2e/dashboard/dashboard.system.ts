@@ -67,6 +67,14 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
   const closed = () => page.locator("dialog").waitFor({ state: "detached" });
   const lastEpoch = async (group = "shop") => (await cluster.group(SEEN, group)).lastEpoch;
 
+  const dialogSays = (text: RegExp) => page.locator("dialog").getByText(text).first().waitFor();
+
+  async function asColleague(...words: string[]): Promise<void> {
+    const to = ["--address", cluster.place(SEEN).admin, "--identity", cluster.identityFile];
+    const { exit, stderr } = await command([...words, "--by", "colleague", ...to]);
+    assert.equal(exit, 0, stderr);
+  }
+
   async function logIn(token: string): Promise<void> {
     await page.getByLabel("Token").fill(token);
     await page.keyboard.press("Enter");
@@ -381,7 +389,9 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
   });
 
   test("rejects and approves what is proposed, and resumes a group after its repair", async () => {
+    losesRequests = true;
     await open("/groups/billing");
+    await sees(/is proposed again if nobody answers within \d/);
     await button("Reject…").click();
     await sees("billing stays at a, which is down");
     assert.equal(await button("Reject the move to b").isDisabled(), true, "it needs a reason");
@@ -389,8 +399,14 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await button("Reject the move to b").click();
     await sees("was rejected by token operator (not yet)");
     await button("Approve…").click();
+    await dialogSays(/rejected by token operator .* ago: not yet/);
     await sees("pointsman approve billing --to b");
-    await button("Approve: move billing to b").click();
+    await asColleague("reject", "billing", "--reason", "b has stale data");
+    await dialogSays(/rejected by .*colleague.* ago: b has stale data/);
+    await button("Approve despite the rejection").click();
+    await sees(/Refused \(outdated\).* is rejected by .*colleague.*: b has stale data/);
+    assert.equal(await lastEpoch("billing"), 1);
+    await button("Approve despite the rejection: move billing to b").click();
     await headline("billing failed over to b");
     assert.equal((await cluster.group(SEEN, "billing")).plan?.by, "token operator");
 
@@ -399,11 +415,53 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     scene.repairMail();
     await button("Resume…").click();
     await sees(/^This would begin at once: failover to b/);
+    await asColleague("hold", "mail", "--reason", "not repaired yet");
+    await dialogSays(/^mail is on hold: .*colleague.*: not repaired yet/);
+    await button("Resume mail").click();
+    await sees(/Refused \(outdated\).*mail is on hold/);
+    assert.equal((await cluster.group(SEEN, "mail")).mode, "hold");
     await button("Resume mail").click();
     await headline(/mail (resumed service at|is served from) b/);
     await open("/groups/mail/moves/2");
     await sees(/^Clients spent up to .*, until move 3 restored it\.$/);
     await cluster.startService("a/api");
+  });
+
+  test("says why a group failed over once its old site is back, and puts the present before several moves", async () => {
+    await open("/groups/shop");
+    await headline(/^shop failed over to b.*ready to fail over again$/);
+    await page.locator(".answer p", { hasText: /Reason: site a is primary and down \(api/ }).waitFor();
+    await open("/");
+    await headline(/^Nothing is wrong\. All 3 groups are served\.$/);
+    await page.locator(".answer p", { hasText: /shop.* failed over to b/ }).waitFor();
+  });
+
+  test("empties the search box with the search, and keeps the navigation on a phone with large text", async () => {
+    const search = page.getByLabel("Find in the events");
+    await open("/events");
+    await search.pressSequentially("no space");
+    assert.equal(await search.inputValue(), "no space");
+    await page.getByRole("navigation").getByRole("link", { name: "Events" }).click();
+    await until("the box is empty", async () => (await search.inputValue()) === "");
+    await page.evaluate(`document.querySelector("nav").style.fontSize = "32px"`);
+    await assertFitsPhone();
+    await page.reload();
+  });
+
+  test("says that a logout has failed, and shows no dialog to the next person", async () => {
+    losesRequests = true;
+    await open("/groups/shop");
+    await page.route("**/api/session", (route) => route.abort(), { times: 1 });
+    await button("log out").click();
+    await page.getByRole("alert").filter({ hasText: "You are still logged in" }).waitFor();
+    await button("Hold…").click();
+    await page.getByLabel(/^Reason/).fill("half a thought");
+    await page.evaluate(`fetch("api/session", { method: "DELETE", body: "{}", headers: {
+      "content-type": "application/json", "pointsman-key": localStorage["pointsman-key"] } }).then(() => 0)`);
+    await headline("Log in to see the cluster");
+    await logIn(tokens.operator);
+    await button("Hold…").waitFor();
+    assert.equal(await page.locator("dialog").count(), 0);
   });
 
   test("shows markup in a reason, in a hook's output and in a group's name as text", async () => {
@@ -419,7 +477,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await button("Put mail on hold").click();
     await headline("and is on hold (ends in 3 h");
     await sees(`token operator: ${MARKUP}`);
-    assert.deepEqual(await page.locator(".answer code").allTextContents(), [MARKUP]);
+    await sees(`\`${MARKUP}\``);
+    assert.equal(await page.locator(".answer code").count(), 0);
     assert.equal(await page.locator("img").count(), 0);
     await open("/events?group=mail&find=img");
     await sees(`no space left ${MARKUP}`);
@@ -478,10 +537,11 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
   test("aborts a switchover, and the group goes back", async () => {
     losesRequests = true;
     scene.hooks.hold("promote");
-    await cluster.switchover(SEEN, "b", "by mistake");
+    await cluster.switchover(SEEN, "b", "api fixed (ticket #4711)");
     // Until its next update the page may still offer to abort an earlier move, which would be refused as outdated.
     await sees(`epoch ${await lastEpoch()}`);
     await headline("shop is being moved from a to b");
+    await page.locator(".answer p", { hasText: "api fixed (ticket #4711)" }).waitFor();
     await button("Abort…").click();
     await sees("shop goes back to a");
     await button("Abort the move of shop").click();
@@ -520,6 +580,16 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     relay.isCut = false;
     await sees("live from w-c");
     assert.equal(await button("Move to b").isDisabled(), false);
+
+    await open("/groups/shop/moves/2", `https://127.0.0.1:${relay.port}/`);
+    await button("Export as Markdown").waitFor();
+    await relay.close();
+    await button("Export as Markdown").click();
+    await page.getByRole("alert").filter({ hasText: "shop-move-2.md was not saved" }).waitFor();
+    for (const hash of ["/groups/mail", "/events"]) {
+      await page.evaluate(`location.hash = "${hash}"`);
+      await sees("This witness does not answer");
+    }
     await page.goto("about:blank");
   });
 
@@ -547,7 +617,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       await headline(result);
       if (path === "buffered") continue;
       await page.locator(".why code", { hasText: "pointsman resume billing" }).first().waitFor();
-      assert.doesNotMatch(String(await page.textContent("main")), /`/);
+      assert.doesNotMatch(String(await page.textContent("main")), /`pointsman/);
     }
     await page.goto("about:blank");
   });
@@ -626,5 +696,11 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await assertAccessible();
     await assertFitsPhone();
     await page.getByRole("link", { name: "Open w-b" }).waitFor();
+    const manual = await page.getByRole("link", { name: "docs/incidents/no-leader.md" }).getAttribute("href");
+    const fetched = (url: unknown) => page.evaluate<string>(`fetch("${url}").then((answer) => answer.text())`);
+    assert.match(await fetched(manual), /^# /);
+    assert.match(await fetched(manual?.replace("incidents/no-leader", "../README")), /not in the manual/);
+    await open("/groups/shop/moves/2");
+    await page.locator("header").getByText("No leader: nothing can fail over.").waitFor();
   });
 });

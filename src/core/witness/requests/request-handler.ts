@@ -3,6 +3,7 @@
  * against the state and its additional knowledge. Pending requests are tracked in pending-requests.ts.
  */
 
+import { seenIndexOf } from "./unseen-changes.js";
 import { type LogIndex, NO_NODE, type Term, type WitnessId } from "../../base/ids.js";
 import { NO_ACCESS } from "../../model/access.js";
 import {
@@ -82,6 +83,8 @@ export class RequestHandler {
    * already, and shown it to an operator, while the leader's own disk is still busy. They are revalidated at `index`.
    */
   #postponed: readonly Postponed[] = [];
+  /** The keys of holds and rejections that may not be applied yet, and so cannot be in the history. */
+  #objections: readonly string[] = [];
 
   constructor(
     context: WitnessContext,
@@ -245,6 +248,9 @@ export class RequestHandler {
     // A client's own request was counted on arrival; a forwarded write is counted here.
     if (this.#requests.isFull(this.#postponed.length)) return answer(TOO_MANY);
     if (this.#requests.joins(id, origin, write.session)) return;
+    this.#objections = this.#objections.filter((key) => this.#context.isProposed(key));
+    if (seenIndexOf(write) !== undefined && this.#objections.length > 0)
+      return answer(refuse("busy", "a hold or a rejection is being decided; nothing was done, try again"));
     const validated = this.#evaluate(write);
     if (validated.kind !== "refused" && this.#leadershipTransfer.handsOverBefore(validated)) {
       const message = `${self} is the leader and is about to be removed, so it hands over leadership first; nothing was done, try again`;
@@ -265,6 +271,7 @@ export class RequestHandler {
     // This key stops the reconciler from making decisions based on a configuration that is about to be replaced.
     const key = command.kind === "configure" ? "configure" : `request ${id}`;
     const proposed = this.#context.propose(key, command, id, write.session);
+    if (command.kind === "hold" || command.kind === "reject") this.#objections = [...this.#objections, key];
     if (proposed) this.#requests.onProposed(id, origin, write.session);
     else answer(refuse("busy", "the leader cannot take proposals now; nothing was done, try again"));
   }

@@ -5,6 +5,7 @@
  * in the log.
  */
 
+import { refuseUnseenChange, seenIndexOf } from "./unseen-changes.js";
 import { assertNever } from "../../base/assert.js";
 import type { SiteId } from "../../base/ids.js";
 import {
@@ -180,6 +181,9 @@ export function validateGroupWrite(
     const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
     return refuse("outdated", message);
   }
+  const seenIndex = seenIndexOf(write);
+  const unseen = seenIndex === undefined ? null : refuseUnseenChange(state, group.id, seenIndex);
+  if (unseen !== null) return unseen;
   const data = lookup(known.liveStatus?.data ?? {}, group.id);
   switch (write.kind) {
     case "hold": {

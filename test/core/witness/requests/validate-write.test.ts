@@ -1,4 +1,5 @@
 /** A write that says what its sender saw does nothing once that is out of date. */
+import { HISTORY_MAX } from "../../../../src/core/model/state.js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../../src/core/base/ids.js";
@@ -27,6 +28,20 @@ test("every write on a group is outdated with another epoch, and validated as us
     assert.equal(judged(log, { ...write, ifEpoch: epoch(1) }), judged(log, write), kind);
     assert.notEqual(judged(log, write), "outdated", kind);
   }
+});
+
+test("a resume is outdated by a hold that its sender has not seen, or that the history may have dropped", () => {
+  const log = withPrimary();
+  log.must({ kind: "hold", group: "shop", by: "ann", reason: "patching" });
+  const ifIndex = log.state.appliedIndex;
+  const resume = { ...common, kind: "resume", ifIndex } as const;
+  assert.equal(judged(log, resume), "resume");
+  log.must({ kind: "hold", group: "shop", by: "ben", reason: "restoring" });
+  assert.equal(judged(log, resume), "outdated");
+  assert.equal(judged(log, { ...resume, ifIndex: log.state.appliedIndex }), "resume");
+  const other = { ...(log.state.history.at(-1) ?? assert.fail()), group: "mail" };
+  const state = { ...log.state, history: Array.from({ length: HISTORY_MAX }, () => other) };
+  assert.equal(judged({ state, nowMs: log.nowMs } as Log, resume), "outdated");
 });
 
 test("a rejection that names a site is outdated when another one is proposed", () => {
