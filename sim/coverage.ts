@@ -8,6 +8,7 @@
  */
 
 import { REFUSAL_CODE_LIST } from "../src/core/model/code.js";
+import { isNote } from "../src/core/model/record.js";
 import type { PlanKind, StepName } from "../src/core/model/state.js";
 import type { Effect, PublishedEvent } from "../src/core/witness/contract.js";
 import { isExpiry } from "./checks/holds.js";
@@ -120,9 +121,9 @@ function marksOfEvent({ witness }: Process, event: PublishedEvent): string[] {
   const { kind, group, message } = event.record;
   if (isExpiry({ kind, message })) return ["a hold expired"];
   if (kind === "member" && message.includes("votes from now on")) return ["a witness joined, and votes"];
-  if (kind === "note" && message.includes("are powered off:"))
+  if (isNote({ kind }) && message.includes("are powered off:"))
     return ["an operator vouched that hosts are off"];
-  if (kind === "note" && message.includes("has powered off site")) return ["a hook powered a site off"];
+  if (isNote({ kind }) && message.includes("has powered off site")) return ["a hook powered a site off"];
   const state = witness?.state.groups[group ?? ""];
   const plan = state?.plan;
   if (plan === undefined || plan === null) return [];

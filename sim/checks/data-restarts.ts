@@ -1,4 +1,5 @@
 /** The history has no more restarts of a database than its agents have found it stopped (S12). */
+import { isNote } from "../../src/core/model/record.js";
 import type { AuditRecord } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -6,7 +7,7 @@ import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 
 export function isRestart({ kind, message }: AuditRecord): boolean {
-  return kind === "note" && message.includes(" has restarted the database ");
+  return isNote({ kind }) && / has (restarted the database|recovered from a crash) /.test(message);
 }
 
 export function watchRestarts(world: World, hosts: Hosts): void {

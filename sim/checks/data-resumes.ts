@@ -1,4 +1,5 @@
 /** Only a source that resumes without log that the witnesses knew of gets a line in the history, once (S12). */
+import { isNote } from "../../src/core/model/record.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -8,7 +9,7 @@ import type { World } from "../world.js";
 const TOLD_WITHIN_MS = 10_000;
 
 export function isResumption({ kind, message }: AuditRecord): boolean {
-  return kind === "note" && message.includes(" has resumed without ");
+  return isNote({ kind }) && message.includes(" has resumed without ");
 }
 
 /** Call the result when witnesses and agents are healed. It demands at least that many lines. */

@@ -2,8 +2,10 @@
  * Every gap is on record (S7). Watches the kernels' gates, and compares each time in which the primary's was shut with
  * what its agent reported, and that with the history. An agent that has died since may have taken a gap with it.
  */
+
 import { formatGapLength, type Gap } from "../../src/core/model/agents/gap.js";
 import { holdersOf } from "../../src/core/model/agents/lease.js";
+import { isNote } from "../../src/core/model/record.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -32,7 +34,7 @@ interface Watched {
 }
 
 export function isGap({ kind, message }: AuditRecord): boolean {
-  return kind === "note" && message.startsWith("the gate of ");
+  return isNote({ kind }) && message.startsWith("the gate of ");
 }
 
 export function isGapOutsideSwitch(record: AuditRecord): boolean {

@@ -16,6 +16,7 @@ import {
   REPORT_WITHIN_MS,
   type ReceiverConfig,
 } from "../../src/core/model/notify.js";
+import { isNote } from "../../src/core/model/record.js";
 import type { AuditRecord, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { Fate, NotifyEffect } from "../world/receivers.js";
@@ -44,9 +45,9 @@ const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean
   ["witness_lost", ({ kind, message }) => kind === "witness" && message.includes(" is not heard of;")],
   [
     "not_ready",
-    ({ kind, group, message }) => kind === "note" && message.startsWith(`${group} is not ready `),
+    ({ kind, group, message }) => isNote({ kind }) && message.startsWith(`${group} is not ready `),
   ],
-  ["ready", ({ kind, group, message }) => kind === "note" && message.startsWith(`${group} is ready `)],
+  ["ready", ({ kind, group, message }) => isNote({ kind }) && message.startsWith(`${group} is ready `)],
 ];
 
 const IMPLIED_BY: Partial<Record<NotifyEvent, NotifyEvent>> = {

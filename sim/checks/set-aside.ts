@@ -2,6 +2,7 @@
  * What a rejoin sets aside is reported, and only once (S12). Compares the history with what the simulated databases
  * have found; notifications.ts follows each record from there to the receivers.
  */
+import { isNote } from "../../src/core/model/record.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { demand } from "../demand.js";
 import type { Database } from "../hosts/database.js";
@@ -12,7 +13,7 @@ import type { World } from "../world.js";
 const TOLD_WITHIN_MS = 10_000;
 
 export function isFinding({ kind, message }: AuditRecord): boolean {
-  return kind === "note" && message.includes(". The rejoin of ");
+  return isNote({ kind }) && message.includes(". The rejoin of ");
 }
 
 /** Call the result when witnesses and agents are healed. */

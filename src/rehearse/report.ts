@@ -2,6 +2,7 @@
 
 import { ASSUMPTIONS, type Rehearsal, type Switch } from "../../sim/rehearsal/rehearsal.js";
 import type { Line } from "../../sim/rehearsal/scenario.js";
+import { isNote } from "../core/model/record.js";
 import type { Plan } from "../core/model/state.js";
 import { renderStep } from "../text/plan.js";
 import type { Paint } from "../text/terminal.js";
@@ -24,7 +25,7 @@ export function renderRehearsal(run: Rehearsal, lines: readonly Line[], paint: P
   for (const one of run.switches) entries.push({ atMs: one.decidedAtMs, text: renderSwitch(one, paint) });
   // Why nothing moves is what people want to know most.
   for (const { atMs, record } of run.recording.timeline)
-    if (record.kind === "note" && atMs >= run.beganAtMs)
+    if (isNote(record) && atMs >= run.beganAtMs)
       entries.push({
         atMs: atMs - run.beganAtMs,
         text: [`${paint.dim(clock(atMs - run.beganAtMs))}  ${record.message}`],

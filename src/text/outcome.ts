@@ -2,7 +2,6 @@
 
 import type { GroupReport } from "../core/model/admin.js";
 import type { Plan } from "../core/model/state.js";
-import { isTakeover } from "../core/model/status/legacy-text.js";
 import { describeOutage, type MoveOutage } from "../core/model/status/move-outage.js";
 import { briefLoss } from "./data.js";
 import { named } from "./words.js";
@@ -46,7 +45,8 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
     outage: plan.outage ?? null,
     standby: missingStandby(report),
   });
-  if (isTakeover(plan)) return outcome(`came back at ${plan.to} by a takeover`);
+  if (plan.cause === "takeover" && plan.kind === "failover")
+    return outcome(`came back at ${plan.to} by a takeover`);
   // The site had the ticket last, so this failover only ends an earlier switch that failed.
   if (plan.kind === "failover" && plan.from === null) return outcome(`resumed service at ${plan.to}`);
   return outcome(`${verb} ${plan.to}`);

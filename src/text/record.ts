@@ -2,6 +2,7 @@
  * Audit records and watch messages as lines: time, log position, group, epoch, kind and message, with details below.
  */
 
+import { isNote } from "../core/model/record.js";
 import type { AuditRecord } from "../core/model/state.js";
 import { reworded } from "../core/model/status/legacy-text.js";
 import type { WatchMessage } from "../protocol/admin/wire.js";
@@ -72,9 +73,8 @@ function kindPaint(record: AuditRecord, paint: Paint): (text: string) => string 
       return paint.red;
     case "hold":
     case "resume":
-    case "note":
       return paint.yellow;
     default:
-      return (text) => text;
+      return isNote(record) ? paint.yellow : String;
   }
 }

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import type { TlsReport, Token } from "../core/model/access.js";
 import type { CredentialWarning } from "../core/model/notify.js";
+import { isNote } from "../core/model/record.js";
 import type { State } from "../core/model/state.js";
 import { certificateTarget } from "../core/model/status/legacy-text.js";
 import { SERVICE_CERTIFICATE } from "../core/model/status/readiness.js";
@@ -47,7 +48,7 @@ export function watchCredentials(
   const timer = setInterval(check, CHECK_MS).unref();
   // A token that is granted leaves a note in the history.
   const unsubscribe = runtime.subscribe((event) => {
-    if (event.kind === "audit" && event.record.kind === "note" && event.record.group === null) check();
+    if (event.kind === "audit" && isNote(event.record) && event.record.group === null) check();
   });
   return () => {
     clearInterval(timer);

@@ -1,4 +1,5 @@
 /** Logs the events that a witness publishes. The level matters, because many operators see only warnings and errors. */
+import { isNote } from "../core/model/record.js";
 import type { AuditRecord } from "../core/model/state.js";
 import type { PublishedEvent } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
@@ -40,11 +41,9 @@ function levelOfRecord({ kind, group, epoch }: AuditRecord): Level {
     case "plan_rolled_back":
     case "proposal":
       return "warn";
-    case "note":
-      // A note about a group means that an unhandled problem has begun or ended.
-      return group === null ? "info" : "warn";
     default:
-      return "info";
+      // A note about a group means that an unhandled problem has begun or ended.
+      return isNote({ kind }) && group !== null ? "warn" : "info";
   }
 }
 

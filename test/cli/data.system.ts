@@ -1,9 +1,11 @@
 /** What people see of a group's databases, and `rejoin`. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ClusterShape } from "../../sim/document.js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { epoch } from "../../src/core/base/ids.js";
+import { isNote } from "../../src/core/model/record.js";
 import { dataLines, shortDataLines } from "../../src/text/data.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { dataFamilies } from "../../src/witness/metrics/data.js";
@@ -22,7 +24,7 @@ async function withData(context: TestContext, dataLoss: number | "none", shape: 
     notes: () =>
       world
         .process("w-b")
-        .witness?.state.history.flatMap(({ kind, message }) => (kind === "note" ? [message] : []))
+        .witness?.state.history.flatMap(({ kind, message }) => (isNote({ kind }) ? [message] : []))
         .join("\n") ?? "",
     metric: (name: string, site?: string) =>
       dataFamilies([report()])

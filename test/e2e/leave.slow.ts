@@ -221,9 +221,9 @@ scene("a leave that is interrupted at each step never lets the standby serve", a
     await sites.staysAtPrimary();
     assert.equal(await on.unansweredMs({ fromMs, toMs: clockMs() }), 0);
   });
-  await act(t, "the command is repeated, and says what is left to do in the files", async () => {
+  await act(t, "the command is repeated, and says that the group has left", async () => {
     const said = await sites.type(0, "leave", "--all", "--yes");
-    assert.match(said, /remove shop from the witnesses' files/);
+    assert.match(said, /shop has left Pointsman/);
     assert.match(said, STAYS_SHUT);
     for (const host of HOSTS) await sites.agentIsGone(host);
   });

@@ -297,7 +297,7 @@ describe("a new user follows docs/guides/api.md", {
         await client.hold({ group: GROUP, reason: "after the leader" });
         await client.resume({ group: GROUP });
       }
-      if (event.kind !== "audit" || event.record.kind === "note") continue;
+      if (event.kind !== "audit" || !["hold", "resume"].includes(event.record.kind)) continue;
       if (seen.push(event.record.message) === 2) break;
     }
     const { records } = await client.history({ group: GROUP });
@@ -305,7 +305,7 @@ describe("a new user follows docs/guides/api.md", {
     assert.deepEqual(
       seen,
       records
-        .filter(({ kind }) => kind !== "note")
+        .filter(({ kind }) => kind === "hold" || kind === "resume")
         .slice(-2)
         .map(({ message }) => message),
     );

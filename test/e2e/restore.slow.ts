@@ -2,11 +2,13 @@
  * A cluster that is started anew, as real processes: all three witnesses from a backup, and one survivor of a lost
  * majority that becomes a cluster of its own and is joined by another one again.
  */
+
 import assert from "node:assert/strict";
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse, stringify } from "yaml";
+import { isNote } from "../../src/core/model/record.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
@@ -89,7 +91,7 @@ async function expectAsBefore(
     "the old history",
   );
   assert.ok(
-    history.some(({ kind, message }) => kind === "note" && message.startsWith("the cluster begins anew")),
+    history.some(({ kind, message }) => isNote({ kind }) && message.startsWith("the cluster begins anew")),
   );
   await until("the new document is in force", async () =>
     (await cluster.history(id)).some(({ message }) =>

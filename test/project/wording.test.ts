@@ -1,6 +1,6 @@
 /**
- * No behaviour may depend on the wording of our own messages, except in core/model/status/legacy-text.ts: rewording a
- * message would change it, and the compiler would not notice. Put the fact in a field beside the sentence instead.
+ * No behaviour may depend on the wording of our own messages, except in the two files below: rewording a message would
+ * change it, and the compiler would not notice. Put the fact in a field beside the sentence instead.
  *
  * A pattern for another program's text, or for a file format, needs a line in foreign-patterns.txt.
  */
@@ -11,6 +11,8 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 const SRC = fileURLToPath(new URL("../../../src", import.meta.url));
+
+const READERS = ["core/model/old-records.ts", "core/model/status/legacy-text.ts"];
 
 const STRING = String.raw`"(?:\\.|[^"\\\n])*"|\x60(?:\\.|[^\x60\\\n])*\x60`;
 const REGEX = String.raw`(?<=(?:[(=,:!&|?\[]|return|=>)\s*)/(?![/*>])(?:\\.|\[(?:\\.|[^\]\\\n])*\]|[^/\\\n])+/`;
@@ -39,9 +41,9 @@ function searchesIn(source: string): string[] {
   return [...new Set([...phrases, ...inSentences])];
 }
 
-test("only legacy-text.ts searches our own sentences", () => {
+test("only two files search our own sentences", () => {
   const found = readdirSync(SRC, { recursive: true, encoding: "utf8" })
-    .filter((path) => /\.tsx?$/.test(path) && path !== "core/model/status/legacy-text.ts")
+    .filter((path) => /\.tsx?$/.test(path) && !READERS.includes(path))
     .flatMap((path) => searchesIn(readFileSync(join(SRC, path), "utf8")).map((one) => `${path} ${one}`));
   const allowed =
     readFileSync(join(SRC, "../test/project/foreign-patterns.txt"), "utf8").match(/^[^#\n].*/gm) ?? [];

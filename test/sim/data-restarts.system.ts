@@ -154,3 +154,16 @@ scenario("the page about a primary that does not come back has the failed job's 
   scene.at("a").crash();
   assert.equal(outageOf(scene), "it is not running: its tool failed");
 });
+
+scenario("a server that its host restarts after a crash is in the history once", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  watchRestarts(scene.world, scene.hosts);
+  scene.hold();
+  scene.at("b").crash();
+  scene.world.run(600);
+  scene.at("b").start();
+  scene.world.run(6000);
+  assert.deepEqual(restartsOf(scene), [
+    "the database of shop at b has recovered from a crash (it has crashed)",
+  ]);
+});

@@ -8,7 +8,6 @@ import { leads } from "../../sim/world.js";
 import { outageSince } from "../../src/cli/follow/client-outage.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { RECENT_GAP_MS } from "../../src/core/model/agents/gap.js";
-import { DRILL_REASON } from "../../src/core/model/status/legacy-text.js";
 import { reportOf } from "../../src/core/witness/status/report.js";
 import { cluster } from "../cli/simulated-cluster.js";
 
@@ -278,7 +277,8 @@ test("a drill's client check measures an outage beyond the gates, and then slows
     group: "shop",
     to: siteId("b"),
     by: "ann",
-    reason: `${DRILL_REASON}1 of 2`,
+    reason: "",
+    drill: true,
     force: false,
   } as const;
   world.request(world.process("w-b"), request, () => undefined);

@@ -31,3 +31,18 @@ for (const [who, lateMs] of [
     assert.ok(isHeld(w));
     assert.ok(w.runUntil(() => !isHeld(w), 500 + lateMs));
   });
+
+test("a resume lifts no hold that its sender cannot have seen, even one that is still being decided", () => {
+  const w = begun(1, []);
+  w.run(8000);
+  const first = ask(w, HOLD);
+  assert.ok(first.kind === "accepted");
+  const resume = { kind: "resume", group: "shop", by: "ann", ifIndex: first.index } as const;
+  w.request(w.processes.find(leads) ?? assert.fail(), { ...HOLD, by: "ben" }, () => undefined);
+  for (const code of ["busy", "outdated"]) {
+    const answer = ask(w, resume);
+    assert.equal(answer.kind === "refused" && answer.code, code);
+    w.run(1000);
+  }
+  assert.ok(isHeld(w));
+});

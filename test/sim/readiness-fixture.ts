@@ -1,9 +1,11 @@
 /** Plays chosen readiness rounds under the checkers of the simulator. */
+
 import assert from "node:assert/strict";
 import { type ClusterShape, SMALL_CLUSTER } from "../../sim/document.js";
 import type { ReadinessRound } from "../../sim/fault-plan.js";
 import type { Fault } from "../../sim/faults/faults.js";
 import { runSimulation } from "../../sim/run.js";
+import { isNote } from "../../src/core/model/record.js";
 
 export const unable = (agent: string): Fault => ({ atMs: 0, kind: "host_unable", agent });
 /** Plays the rounds, which begin with site a as the primary; returns the obstacles and the failovers in the history. */
@@ -42,7 +44,7 @@ export function played(
             const found = /is not ready for a failover: .* \[(\w+)\]$|^failover of shop .*?(to \w)\b/.exec(
               record.message,
             );
-            if (found === null || (record.kind !== "note" && record.kind !== "decision")) return;
+            if (found === null || (!isNote(record) && record.kind !== "decision")) return;
             index = record.index;
             told.push(found[1] ?? found[2] ?? "");
           },

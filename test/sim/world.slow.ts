@@ -1,8 +1,10 @@
 /** The cluster over long stretches of virtual time: cut lines, loss, hold-downs and refused configurations. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminResponse } from "../../src/core/model/admin.js";
+import { isNote } from "../../src/core/model/record.js";
 import { twoSites } from "./two-sites.js";
 import { begun, leader, settled, shop, world } from "./world-fixture.js";
 
@@ -22,7 +24,7 @@ test("when every site looks down nothing moves, and the log says why", () => {
   assert.equal(w.outside.changes.length, 1);
   const history = leader(w).witness?.state.history ?? [];
   assert.ok(
-    history.some((record) => record.kind === "note" && /every site/.test(record.message)),
+    history.some((record) => isNote(record) && /every site/.test(record.message)),
     "noted",
   );
 });

@@ -5,10 +5,12 @@
  *
  * A process that the user kills is restarted after a delay, as by a supervisor, so one demo shows failure and recovery.
  */
+
 import { once } from "node:events";
 import type { Command } from "commander";
+import { fieldsOf } from "../../core/model/old-records.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { afterMove, readFailover, reworded } from "../../core/model/status/legacy-text.js";
+import { afterMove, reworded } from "../../core/model/status/legacy-text.js";
 import { messageOf } from "../../runtime/failure.js";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
@@ -175,9 +177,9 @@ function instructions(lab: Lab, cli: Cli): string {
  */
 function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): AuditRecord {
   const decision = earlier.findLast(({ kind, epoch }) => kind === "decision" && epoch === record.epoch);
-  const [group, from, to] = readFailover(decision?.message ?? "");
-  if (record.kind !== "plan_done" || decision === undefined || group === undefined)
+  const { code, from, site: to } = decision === undefined ? {} : fieldsOf(decision);
+  if (record.kind !== "plan_done" || code !== "failover")
     return { ...record, message: reworded(record.message) };
-  const outcome = `${group} failed over to ${to}${afterMove(reworded(record.message)) ?? ""}`;
+  const outcome = `${record.group} failed over to ${to}${afterMove(reworded(record.message)) ?? ""}`;
   return { ...record, message: `${outcome}. No standby until ${from} returns.` };
 }

@@ -2,16 +2,13 @@
  * `pointsman history [GROUP]`: the newest decisions and outcomes, or a page of them from a position in the log.
  * `--details` and `--json` have every audit record. With `--moves`, the group's last moves, which are kept for longer.
  */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeLoss } from "../../core/model/database/text.js";
 import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
+import { fieldsOf } from "../../core/model/old-records.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import {
-  isStepDone,
-  namesRequester,
-  readObservation,
-  reworded,
-} from "../../core/model/status/legacy-text.js";
+import { namesRequester, reworded } from "../../core/model/status/legacy-text.js";
 import { describeOutage } from "../../core/model/status/move-outage.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
 import { HISTORY_LIMIT_MAX, type HistoryQuery, type Place } from "../../protocol/admin/requests.js";
@@ -90,9 +87,9 @@ function mainRecords(all: HistoryPage, query: HistoryQuery): HistoryPage {
 }
 
 function isDetail(record: AuditRecord): boolean {
-  const { kind, message } = record;
-  if (kind === "step_finished") return isStepDone(record);
-  return kind === "step_begun" || (kind === "observation" && readObservation(message) !== null);
+  const { kind } = record;
+  if (kind === "step_finished") return fieldsOf(record).result === "done";
+  return kind === "step_begun" || (kind === "observation" && fieldsOf(record).witness !== undefined);
 }
 
 async function showMoves(group: string | undefined, options: HistoryOptions, cli: Cli): Promise<void> {

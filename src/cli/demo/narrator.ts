@@ -3,8 +3,10 @@
  * something is down, which is printed in full. A step is printed when it ends; its start is printed only if it is slow.
  */
 
+import { fieldsOf } from "../../core/model/old-records.js";
+import { isNote } from "../../core/model/record.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { readObservation, withoutPlan } from "../../core/model/status/legacy-text.js";
+import { withoutPlan } from "../../core/model/status/legacy-text.js";
 import { wrap } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 
@@ -83,7 +85,7 @@ function sentence(record: AuditRecord): string {
 
 /** Observations of up or unknown targets arrive in bursts. */
 function isQuiet(record: AuditRecord): boolean {
-  return record.kind === "observation" && readObservation(record.message)?.opinion !== "down";
+  return record.kind === "observation" && fieldsOf(record).result !== "down";
 }
 
 function colourOf(record: AuditRecord, paint: Paint): (text: string) => string {
@@ -98,10 +100,9 @@ function colourOf(record: AuditRecord, paint: Paint): (text: string) => string {
       return paint.red;
     case "observation":
       return isQuiet(record) ? String : paint.red;
-    case "note":
     case "hold":
       return paint.yellow;
     default:
-      return String;
+      return isNote(record) ? paint.yellow : String;
   }
 }

@@ -14,7 +14,6 @@ import { outageMsOf } from "../../core/model/move.js";
 import type { GroupState, Plan } from "../../core/model/state.js";
 import { PART_CHECKS } from "../../core/model/status/clients.js";
 import { fitnessAt } from "../../core/model/status/diagnose.js";
-import { DRILL_REASON } from "../../core/model/status/legacy-text.js";
 import { describeOutage } from "../../core/model/status/move-outage.js";
 import type { Obstacle, Readiness } from "../../core/model/status/readiness.js";
 import { Deadline } from "../../io/net/deadline.js";
@@ -206,8 +205,8 @@ class Drill {
   /** Both reasons have the same length, so the second cannot be refused as too long if the first was accepted. */
   #switchover(number: 1 | 2, to: string): Promise<AcceptedResponse> {
     const { by, reason } = this.#options;
-    const why = `${DRILL_REASON}${number} of 2${reason === undefined ? "" : `: ${reason}`}`;
-    return this.#client.switchover({ group: this.#group, to, by, reason: why });
+    const why = `drill, move ${number} of 2${reason === undefined ? "" : `: ${reason}`}`;
+    return this.#client.switchover({ group: this.#group, to, by, reason: why, drill: true });
   }
 
   /** Waits for the end of a move; throws unless it reached its site. */

@@ -63,6 +63,8 @@ export type AdminRequest =
        * powered off until this request is answered. Also accepted while a plan is running to the same site.
        */
       readonly primaryOff?: boolean;
+      /** The move is part of a drill, and pages nobody unless it fails. */
+      readonly drill?: boolean;
       readonly by: string;
       readonly reason: string;
     } & OnGroup)

@@ -22,6 +22,7 @@ import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
+import { type AuditRecord } from "./record.js";
 import type { OutdatedRecords } from "./records.js";
 import type { NotServed } from "./status/clients.js";
 import type { FormerTtl, MoveOutage } from "./status/move-outage.js";
@@ -29,6 +30,7 @@ import type { RecordedPreflight } from "./status/readiness.js";
 import type { StepName } from "./step.js";
 import type { GroupTakeover, Takeover } from "./takeover.js";
 
+export type { AuditKind, AuditRecord } from "./record.js";
 export type { StepName } from "./step.js";
 
 export interface State {
@@ -253,6 +255,10 @@ export interface Proposal {
 
 export type PlanKind = "initial" | "failover" | "failback" | "switchover" | "rollback";
 
+/** Why a plan was decided, where its kind does not tell. */
+export const PLAN_CAUSES = ["drill", "takeover"] as const;
+export type PlanCause = (typeof PLAN_CAUSES)[number];
+
 /** The ordered steps of one epoch. Invariant: at most one plan of a group is `running`. */
 export interface Plan {
   readonly group: string;
@@ -261,6 +267,7 @@ export interface Plan {
   readonly from: SiteId | null;
   readonly to: SiteId;
   readonly reason: string;
+  readonly cause?: PlanCause;
   /** The verdict's evidence as text, one line each, frozen at the decision. */
   readonly evidence: readonly string[];
   /** Who asked for it or approved it: a person's name; "policy" when nobody was asked. */
@@ -333,46 +340,6 @@ export interface StepKey {
   readonly epoch: Epoch;
   readonly step: StepName;
   readonly attempt: number;
-}
-
-export type AuditKind =
-  | "config"
-  | "observation"
-  | "witness"
-  | "decision"
-  | "step_begun"
-  | "step_finished"
-  | "grant"
-  | "plan_done"
-  | "plan_failed"
-  | "plan_rolled_back"
-  | "proposal"
-  | "abort"
-  | "hold"
-  | "resume"
-  | "member"
-  | "note";
-
-/**
- * One thing that happened, with its place in the log. Invariant: `index` only grows; `seq` numbers records of
- * one index.
- */
-export interface AuditRecord {
-  readonly index: LogIndex;
-  readonly seq: number;
-  readonly term: Term;
-  readonly atMs: number;
-  readonly wallMs: number;
-  readonly leader: WitnessId;
-  readonly kind: AuditKind;
-  readonly group: string | null;
-  readonly epoch: Epoch | null;
-  /** Which step, for records of steps; else null. */
-  readonly step: StepName | null;
-  /** One sentence for people. */
-  readonly message: string;
-  /** Evidence, outcomes, hook output: one line each. */
-  readonly detail: readonly string[];
 }
 
 /** The idempotency key of one write by one client, the same on every retry. */

@@ -7,9 +7,9 @@ import type { GroupConfig } from "../model/config.js";
 import { DATA_STOP_MS } from "../model/database/data.js";
 import { takenFrom } from "../model/group.js";
 import { movesOf } from "../model/move.js";
+import { fieldsOf } from "../model/old-records.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
-import { isStepDone } from "../model/status/legacy-text.js";
 import { attemptsOf, deadlineMs, retryAtMs, stepsOf } from "./steps.js";
 
 /** The number of recent runs of a step that are considered. */
@@ -63,7 +63,7 @@ function durations(history: readonly AuditRecord[], group: string, step: StepNam
     const begun = own[i - 1];
     const isRun =
       record.kind === "step_finished" && begun?.kind === "step_begun" && begun.epoch === record.epoch;
-    return isRun && isStepDone(record) ? [record.atMs - begun.atMs] : [];
+    return isRun && fieldsOf(record).result === "done" ? [record.atMs - begun.atMs] : [];
   });
   return took.slice(-RUNS_MAX);
 }

@@ -7,11 +7,13 @@
  * made again with fresh evidence, so that watchers are notified again. A rejected one is not repeated while policy
  * wants the same switch; a different target, or a cause that went away and returned, makes a new proposal.
  */
+
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { isExpired, isSameSwitch, keepsServingSite, type Switch } from "../model/group.js";
 import type { Proposal } from "../model/state.js";
+import { type PlanCause } from "../model/state.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration } from "./evidence-text.js";
 
@@ -22,6 +24,7 @@ export interface Move extends Switch {
   /** As in the plan. */
   readonly acceptsLoss?: boolean;
   readonly isForShutdown?: boolean;
+  readonly cause?: PlanCause;
   /** The moves of the other groups that are decided with it. Absent: none. */
   readonly others?: readonly (Move & { readonly group: string })[];
 }

@@ -24,6 +24,8 @@ export interface PolicyInput {
   readonly state: GroupState;
   readonly verdicts: readonly SiteVerdict[];
   readonly nowMs: number;
+  /** As in the state. */
+  readonly logVersion?: number | undefined;
   /** The newest view of each witness. If absent, conditions that depend on views are skipped. */
   readonly heard?: readonly HeardView[];
   /** The other groups that move together with it, each without partners of its own. Absent: none. */

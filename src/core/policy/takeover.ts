@@ -5,7 +5,6 @@ import { straysOf } from "../model/agents/agent-faults.js";
 import { runningPlan, takenFrom } from "../model/group.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { isServiceDown } from "../model/primary-checks.js";
-import { TAKEOVER_REASON } from "../model/status/legacy-text.js";
 import type { TakeoverRequest } from "../model/takeover.js";
 import type { Move } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
@@ -41,7 +40,8 @@ export function validateTakeover(input: PolicyInput, request: TakeoverRequest): 
       plan: one.state.ticket.site === null ? "initial" : "failover",
       from: takenFrom(one.state.ticket, to),
       to,
-      reason: `${TAKEOVER_REASON}${unfit === null ? "" : `, although site ${to} ${unfit}`}`,
+      cause: "takeover",
+      reason: `takeover without a majority of the witnesses${unfit === null ? "" : `, although site ${to} ${unfit}`}`,
       evidence: allEvidence(one),
       ...(unfit !== null && { acceptsLoss: true }),
     };

@@ -54,7 +54,7 @@ export function changeAccess(state: State, command: AccessCommand): Change {
     kind: "changed",
     state: { ...state, access: { ...before, ...access } },
     // Not a record kind of its own, or older command-line clients could no longer read the history.
-    events: [auditEvent("note", null, message)],
+    events: [auditEvent("access", null, message)],
   };
 }
 

@@ -12,7 +12,7 @@ import { lookup } from "../model/group.js";
 import type { CommandOf } from "../model/log/command.js";
 import { AGENT_FAULTS_VERSION, logVersionOf, RETIRED_TEXT_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
-import { auditEvent, type Change, refused, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, withFields, withGroup } from "./change.js";
 
 /** The other cluster may have used epochs that no agent saw. Half a generation (T3), so that no takeover lands here. */
 const UNSEEN_EPOCHS = 500;
@@ -29,7 +29,7 @@ export function agentHost(state: State, command: CommandOf<"agent_host">): Chang
     [agent, { host, copies, ...(machineIds && { machineIds }) }],
   ]);
   const message = `agent ${agent} runs on a new machine (${machineIds?.join(", ")}), which ${by} has accepted. ${NEW_ADDRESS_TEXT}`;
-  const events = by === undefined ? [] : [auditEvent("note", null, message)];
+  const events = by === undefined ? [] : [auditEvent("agent", null, message)];
   return { kind: "changed", state: { ...state, agentHosts }, events };
 }
 
@@ -38,9 +38,11 @@ export function agentFaults(state: State, { group: id, faults }: CommandOf<"agen
   if (group === undefined) return refused(`no group ${id} is configured`);
   const before = group.agentFaults ?? [];
   const events = [
-    ...newFaults(before, faults).map((one) => auditEvent("note", id, faultText(id, one))),
+    ...newFaults(before, faults).map((one) =>
+      withFields(auditEvent("agent", id, faultText(id, one)), { code: one.code, result: "begun" }),
+    ),
     ...newFaults(faults, before).map(({ code, agent }) =>
-      auditEvent("note", id, `${id}: no longer ${code}: ${agent}`),
+      withFields(auditEvent("agent", id, `${id}: no longer ${code}: ${agent}`), { code, result: "ended" }),
     ),
   ];
   return withGroup(state, withFaults(group, faults), ...events);
@@ -69,7 +71,7 @@ export function retire(state: State, command: CommandOf<"retire">): Change {
       ? "without a lease; a host whose gate never took effect may still serve"
       : "no longer serving";
   const message = `${group.id}: a switch no longer waits for ${command.agents.join(", ")}: removed, and ${outcome}`;
-  return withGroup(state, after, auditEvent("note", group.id, message));
+  return withGroup(state, after, auditEvent("agent", group.id, message));
 }
 
 /** An operator vouches that these hosts are off, so nothing waits for the removed agents and strays among them. */

@@ -55,7 +55,7 @@ export function endFailsafe(
   if (!failsafeOf(group).former.some(hasEnded)) return refused(`these panels of ${id} have ended already`);
   const after = withoutFormer(group, stamp, hasEnded);
   const message = `the powerOff hook of ${id} has powered off site ${group.ticket.site}`;
-  const events = isPoweredOff === true ? [auditEvent("note", id, message)] : [];
+  const events = isPoweredOff === true ? [auditEvent("agent", id, message)] : [];
   if (Object.hasOwn(state.groups, id)) return withGroup(state, after, ...events);
   return { kind: "changed", state: { ...state, retired: { ...state.retired, [id]: after } }, events };
 }
@@ -71,7 +71,7 @@ export function hostsOff(
   { agents, by }: Omit<CommandOf<"hosts_off">, "kind">,
 ): Change {
   const event = auditEvent(
-    "note",
+    "agent",
     null,
     `${by} confirms that the hosts of these agents are powered off: ${agents.join(", ")}`,
   );

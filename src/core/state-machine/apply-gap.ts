@@ -70,7 +70,7 @@ function eventOf({ wallMs }: Stamp, command: GapCommand, forMs: number, until: s
   const where = agent === site ? site : `${site} (agent ${agent})`;
   const length = `${bound === undefined ? "" : `${bound} `}${formatGapLength(forMs)}`;
   const message = `the gate of ${group} at ${where} was shut for ${length} from ${formatStart(wallMs, ageMs)}${until}, because ${cause}`;
-  return { kind: "note", group, epoch, step: null, message, detail: [] };
+  return { kind: "gap", group, epoch, step: null, message, detail: [], fields: { site } };
 }
 
 /** The time of day. The record itself has a date, so an earlier day is counted from that. */

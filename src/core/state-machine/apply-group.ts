@@ -9,7 +9,15 @@ import { logVersionOf, REACHED_VERSION, REMOVED_GROUPS_VERSION } from "../model/
 import type { GroupState, State } from "../model/state.js";
 import { blamedPart, failureText, outageText } from "../model/status/clients.js";
 import { epochAhead, withFaults } from "./apply-agents.js";
-import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import {
+  type AuditEvent,
+  auditEvent,
+  type Change,
+  refused,
+  type Stamp,
+  withFields,
+  withGroup,
+} from "./change.js";
 import { doubtedSource } from "./database/apply-data.js";
 import { withServiceAwaited } from "./new-checks.js";
 import { stillObserved } from "./restore.js";
@@ -42,7 +50,7 @@ export function resume(state: State, command: CommandOf<"resume">): Change {
     return withGroup(
       state,
       { ...(skips ? skipped : group), ticket, lastEpoch },
-      auditEvent("note", group.id, message),
+      auditEvent("leave", group.id, message),
     );
   }
   const past = skipped === group ? "" : `; epochs up to ${skipped.lastEpoch} are left out`;
@@ -98,7 +106,10 @@ export function note(state: State, command: CommandOf<"note">): Change {
   return withGroup(
     state,
     { ...group, notedCode: command.code },
-    auditEvent("note", group.id, `${group.id}: ${over}${command.message}`, command.evidence),
+    withFields(auditEvent("policy", group.id, `${group.id}: ${over}${command.message}`, command.evidence), {
+      code: command.code ?? group.notedCode ?? "",
+      result: command.code === null ? "ended" : "begun",
+    }),
   );
 }
 
@@ -120,11 +131,20 @@ export function readiness(state: State, { group: id, code, message }: CommandOf<
   const { notReady = null, ...rest } = group;
   if (notReady === code) return refused(`${code ?? "ready"} is noted already`);
   return code === null
-    ? withGroup(state, rest, auditEvent("note", group.id, `${id} is ready for a failover again: ${message}`))
+    ? withGroup(
+        state,
+        rest,
+        withFields(auditEvent("readiness", group.id, `${id} is ready for a failover again: ${message}`), {
+          result: "ready",
+        }),
+      )
     : withGroup(
         state,
         { ...rest, notReady: code },
-        auditEvent("note", group.id, notReadyText(id, code, message)),
+        withFields(auditEvent("readiness", group.id, notReadyText(id, code, message)), {
+          result: "not_ready",
+          code,
+        }),
       );
 }
 
@@ -140,25 +160,37 @@ export function clients(state: State, { nowMs }: Stamp, command: CommandOf<"clie
   const { notServed, ...rest } = group;
   if (isServed === (notServed === undefined)) return refused("that is noted already");
   const sinceMs = Math.max(0, nowMs - forMs);
+  const event = (result: "served" | "not_served" | "unchecked", message: string): AuditEvent =>
+    withFields(auditEvent("clients", id, message), { result });
   if (notServed === undefined) {
     const isSourceless = group.source === undefined && logVersionOf(state) >= REMOVED_GROUPS_VERSION;
     const outage = { sinceMs, witnesses, text, ...(database && { database }), ...(part && { part }) };
     const why = blamedPart(outage) ? outageText(outage, isSourceless) : failureText(witnesses, text);
     const message = `${id} is NOT SERVED: ${why}`;
-    return withGroup(state, { ...rest, notServed: outage }, auditEvent("note", group.id, message));
+    return withGroup(state, { ...rest, notServed: outage }, event("not_served", message));
   }
   if (notServed.part !== undefined)
-    return withGroup(state, rest, auditEvent("note", group.id, `${id} is served again: ${text}`));
-  if (notServed.database !== undefined) {
-    const message =
-      findGroup(state.config, id)?.data === undefined
-        ? `${id} no longer has a managed database`
-        : `${id} is served again: the primary database at ${group.source?.site} takes writes`;
-    return withGroup(state, rest, auditEvent("note", group.id, message));
-  }
-  const message =
-    findGroup(state.config, id)?.client === undefined
-      ? `${id} no longer has a client check`
-      : `${id} is served again: the client check passes at ${witnesses.join(", ")} (${text})`;
-  return withGroup(state, rest, auditEvent("note", group.id, message));
+    return withGroup(state, rest, event("served", `${id} is served again: ${text}`));
+  const config = findGroup(state.config, id);
+  if (notServed.database !== undefined)
+    return withGroup(
+      state,
+      rest,
+      config?.data === undefined
+        ? event("unchecked", `${id} no longer has a managed database`)
+        : event(
+            "served",
+            `${id} is served again: the primary database at ${group.source?.site} takes writes`,
+          ),
+    );
+  return withGroup(
+    state,
+    rest,
+    config?.client === undefined
+      ? event("unchecked", `${id} no longer has a client check`)
+      : event(
+          "served",
+          `${id} is served again: the client check passes at ${witnesses.join(", ")} (${text})`,
+        ),
+  );
 }

@@ -73,7 +73,7 @@ export function leave(state: State, command: CommandOf<"leave">): Change {
     const stays = after.site === null ? "" : `; it stays at ${after.site}`;
     if (before.leave === undefined)
       events.push(auditEvent("hold", id, `${id} is leaving Pointsman (${command.by})${stays}`));
-    if (off.length > 0) events.push(auditEvent("note", id, offText(id, after, off, command.by)));
+    if (off.length > 0) events.push(auditEvent("leave", id, offText(id, after, off, command.by)));
     if (before.leave === undefined || off.length > 0) events.push(...ifOver(id, after));
   }
   return { kind: "changed", state: { ...state, groups }, events };
@@ -110,7 +110,7 @@ function offText(id: string, { site }: Leave, agents: readonly string[], by: str
 }
 
 function ifOver(id: string, leave: Leave): readonly AuditEvent[] {
-  return awaitedAgents(leave).length > 0 ? [] : [auditEvent("note", id, `${id} has left Pointsman`)];
+  return awaitedAgents(leave).length > 0 ? [] : [auditEvent("leave", id, `${id} has left Pointsman`)];
 }
 
 export function left(state: State, { group: id, agent }: CommandOf<"left">): Change {
@@ -120,7 +120,7 @@ export function left(state: State, { group: id, agent }: CommandOf<"left">): Cha
     return refused(`${id} does not wait for agent ${agent} to leave`);
   const after: Leave = { ...group.leave, done: [...group.leave.done, agent] };
   const events = [
-    auditEvent("note", id, `${id}: agent ${agent} has left as ${role}`),
+    auditEvent("leave", id, `${id}: agent ${agent} has left as ${role}`),
     ...(awaitedAgents(group.leave).length > 0 ? ifOver(id, after) : []),
   ];
   return withLeave(state, group, after, events);
@@ -135,7 +135,7 @@ export function leaveRemark(state: State, { group: id, agent, text }: CommandOf<
   const others = remarks.filter((one) => one.agent !== agent);
   if (text === null)
     return withLeave(state, group, others.length === 0 ? rest : { ...rest, remarks: others }, []);
-  const event = auditEvent("note", id, `${id}: agent ${agent}: ${text}`);
+  const event = auditEvent("leave", id, `${id}: agent ${agent}: ${text}`);
   return withLeave(state, group, { ...rest, remarks: [...others, { agent, text }] }, [event]);
 }
 

@@ -33,6 +33,6 @@ export function changeMaintenance(state: State, stamp: Stamp, command: Maintenan
   return {
     kind: "changed",
     state: after.length === 0 ? rest : { ...rest, maintenance: after },
-    events: [auditEvent("note", null, message)],
+    events: [auditEvent("maintenance", null, message)],
   };
 }

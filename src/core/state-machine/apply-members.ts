@@ -24,10 +24,11 @@ import {
   votersOf,
   witnessConfigOf,
 } from "../model/members.js";
+import { fieldsOf } from "../model/old-records.js";
+import { type RecordFields } from "../model/record.js";
 import type { State, WitnessRecord } from "../model/state.js";
-import { calledOffText, isCalledOff } from "../model/status/legacy-text.js";
 import { formerVoters } from "../model/takeover.js";
-import { auditEvent, type Change, refused, type Stamp } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp, withFields } from "./change.js";
 import { withVoterBack } from "./takeover.js";
 
 /** One change of Raft's configuration, in etcd's terms. */
@@ -153,10 +154,12 @@ export function memberRemove(state: State, stamp: Stamp, command: CommandOf<"mem
     const what =
       member.replaces === null
         ? `${memberLabel(member)}, a learner, is removed`
-        : `${memberLabel(member)} ${calledOffText(member.replaces)}`;
+        : `${memberLabel(member)} is removed: the replacement of node ${member.replaces} is called off`;
     // The files still list a voter that a takeover was waiting for.
     const configHash = formerVoters(state).includes(member) ? `members-${stamp.index}` : state.configHash;
-    return changed({ ...after, configHash }, `${what}, by ${command.by}`);
+    const { witness, replaces: node } = member;
+    const fields = node === null ? undefined : { result: "called_off", witness, node };
+    return changed({ ...after, configHash }, `${what}, by ${command.by}`, fields);
   }
   if (votersOf(after).length === 0) return refused(`${memberLabel(member)} is the last voter`);
   const replacement = replacementOf(state, member.node);
@@ -172,7 +175,11 @@ export function memberRemove(state: State, stamp: Stamp, command: CommandOf<"mem
 
 /** When a replacement of the voter under its own name was last called off, as far as the history goes; else null. */
 export function calledOffAtMs({ history }: State, { witness, node }: Member): number | null {
-  return history.findLast((record) => isCalledOff(record, witness, node))?.atMs ?? null;
+  const isCalledOff = (fields: RecordFields): boolean =>
+    fields.result === "called_off" && fields.witness === witness && fields.node === node;
+  return (
+    history.findLast((record) => record.kind === "member" && isCalledOff(fieldsOf(record)))?.atMs ?? null
+  );
 }
 
 /** A member is bound to its disk, once. */
@@ -314,13 +321,13 @@ export function memberLabel(member: Member): string {
   return `${member.witness} (node ${member.node})`;
 }
 
-function changed(state: State, message: string): Change {
+function changed(state: State, message: string, fields?: RecordFields): Change {
   const detail = state.members.map(
     (member) =>
       `node ${member.node}: ${member.witness}, ${member.role}${member.replaces === null ? "" : `, replaces node ${member.replaces}`}`,
   );
   const told = auditEvent("member", null, `member ${message}`, detail);
-  return { kind: "changed", state, events: [told] };
+  return { kind: "changed", state, events: [fields ? withFields(told, fields) : told] };
 }
 
 /** The maximum number of members of all kinds: the voters, their replacements, and others that are catching up. */

@@ -95,7 +95,7 @@ function result(state: State, stamp: Stamp, outbox: Outbox, reported: DeliveryRe
   };
   if (message.attempts !== state.config?.witnesses.length) return withOutbox(state, failed);
   const text = `receiver ${receiver} could not be notified in ${message.attempts} attempts, and is tried again: ${error}`;
-  return withOutbox(state, failed, auditEvent("note", null, text));
+  return withOutbox(state, failed, auditEvent("notify", null, text));
 }
 
 function warn(state: State, stamp: Stamp, warnings: readonly CredentialWarning[]): Change {

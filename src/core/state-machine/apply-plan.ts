@@ -51,7 +51,7 @@ import { isTakeoverPlan } from "../model/takeover.js";
 import { hostsOff, withFormerEnded, withoutFailsafe } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
-import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { type AuditEvent, type Change, refused, type Stamp, withFields, withGroup } from "./change.js";
 import { withBasis } from "./database/loss-claims.js";
 import { withFailedService, withoutFailedService } from "./failed-services.js";
 import { withTtlCountdown } from "./former-ttl.js";
@@ -95,6 +95,7 @@ function startPlan(state: State, stamp: Stamp, command: CommandOf<"decide">): Ch
     from: command.from,
     to: command.to,
     reason: command.reason,
+    ...(command.cause && { cause: command.cause }),
     evidence: command.evidence,
     by: command.by,
     status: "running",
@@ -122,11 +123,14 @@ function startPlan(state: State, stamp: Stamp, command: CommandOf<"decide">): Ch
   return withGroup(
     state,
     after,
-    planEvent(
-      plan,
-      "decision",
-      `${command.plan} of ${group.id} ${path}, epoch ${plan.epoch}, by ${plan.by}: ${plan.reason}`,
-      [...plan.evidence],
+    withFields(
+      planEvent(
+        plan,
+        "decision",
+        `${command.plan} of ${group.id} ${path}, epoch ${plan.epoch}, by ${plan.by}: ${plan.reason}`,
+        [...plan.evidence],
+      ),
+      { code: plan.kind, site: plan.to, ...(plan.from !== null && { from: plan.from }) },
     ),
   );
 }
@@ -282,7 +286,9 @@ export function finish(state: State, stamp: Stamp, command: CommandOf<"finish">)
     outcome,
   };
   const routed =
-    step === "route" && outcome.kind === "done" ? { site: plan.to, epoch: plan.epoch } : group.routed;
+    step === "route" && outcome.kind === "done"
+      ? { code: plan.kind, site: plan.to, epoch: plan.epoch }
+      : group.routed;
   const written =
     routed === group.routed ? group : withTtlCountdown(withRecordsWritten(group, plan.epoch), stamp.nowMs);
   const words = `${outcome.kind}${outcome.kind === "done" ? "" : ` [${outcome.code}]`}: ${outcome.message}`;
@@ -292,12 +298,15 @@ export function finish(state: State, stamp: Stamp, command: CommandOf<"finish">)
   return withGroup(
     state,
     { ...after, ticket, routed, plan: withStep(plan, finished, plan.cursor + (next ? 1 : 0)) },
-    planEvent(
-      plan,
-      "step_finished",
-      `${title(plan)}: ${step} ${words}${skipped ? " (skipped: the plan goes on without it)" : ""}`,
-      outcome.detail === "" ? [] : outcome.detail.split("\n"),
-      step,
+    withFields(
+      planEvent(
+        plan,
+        "step_finished",
+        `${title(plan)}: ${step} ${words}${skipped ? " (skipped: the plan goes on without it)" : ""}`,
+        outcome.detail === "" ? [] : outcome.detail.split("\n"),
+        step,
+      ),
+      { result: finished.status, code: outcome.code, text: outcome.message },
     ),
   );
 }

@@ -20,7 +20,7 @@ export function upgrade(state: State, command: CommandOf<"upgrade">): Change {
   if (newcomer !== undefined)
     return refused(`${memberLabel(newcomer)} has not told that it can read log version ${version}`);
   const note = auditEvent(
-    "note",
+    "upgrade",
     null,
     `every member can read log version ${version}, and the log has it from now on: no member can go back to an older release`,
   );

@@ -14,7 +14,7 @@ import { logVersionOf, WAS_DOWN_VERSION } from "../model/log/log-version.js";
 import { isSameOpinion, type Observation } from "../model/observation.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import { isSamePreflight, type Preflight } from "../model/status/readiness.js";
-import { type AuditEvent, auditEvent, type Change, refused, type Stamp } from "./change.js";
+import { type AuditEvent, auditEvent, type Change, refused, type Stamp, withFields } from "./change.js";
 import { withoutExcused } from "./failed-services.js";
 import { withoutPassed } from "./new-checks.js";
 
@@ -36,13 +36,10 @@ export function observe(state: State, stamp: Stamp, command: CommandOf<"observe"
       record.opinion === "unknown" && old?.opinion === "down" && logVersionOf(state) >= WAS_DOWN_VERSION;
     observations[key] = wasDown ? { ...record, wasDown } : record;
     if (record.opinion === (old?.opinion ?? "unknown")) continue;
-    observed.push(
-      auditEvent(
-        "observation",
-        group.id,
-        `site ${site} of ${group.id}: target ${name} ${SEEN[record.opinion]} by ${before.witness} (${because(record)})`,
-      ),
-    );
+    const [{ witness }, text] = [before, because(record)];
+    const message = `site ${site} of ${group.id}: target ${name} ${SEEN[record.opinion]} by ${witness} (${text})`;
+    const fields = { result: record.opinion, site, target: name, witness, text };
+    observed.push(withFields(auditEvent("observation", group.id, message), fields));
   }
   const after: WitnessRecord = {
     witness: before.witness,
@@ -113,7 +110,9 @@ function conditionEvents(before: WitnessRecord, after: WitnessRecord): AuditEven
           ? `witness ${after.witness} abstains after a stall of its own; what it saw counts as unknown`
           : `witness ${after.witness} judges again`
         : null;
-  return message === null ? [] : [auditEvent("witness", null, message)];
+  const result = after.stale ? "silent" : after.abstaining ? "paused" : "reporting";
+  if (message === null) return [];
+  return [withFields(auditEvent("witness", null, message), { result, witness: after.witness })];
 }
 
 function withWitness(

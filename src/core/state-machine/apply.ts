@@ -32,7 +32,7 @@ import { propose, reject, withdraw } from "./apply-proposal.js";
 import { recordsBegin, recordsFinish } from "./apply-records.js";
 import { upgrade } from "./apply-upgrade.js";
 import { observe, stale } from "./apply-view.js";
-import { type Change, refused, type Stamp } from "./change.js";
+import { type Change, refused, type Stamp, storedEvent } from "./change.js";
 import { configAdopt } from "./config-versions.js";
 import { changeData } from "./database/apply-data.js";
 import { restarted } from "./database/apply-restart.js";
@@ -110,7 +110,7 @@ function decided(
       atMs: nowMs,
       wallMs,
       leader,
-      ...event,
+      ...storedEvent(change.state, event),
     }),
   );
   const outcome = outcomeOf(at.index, command, records, null);

@@ -1,8 +1,11 @@
 /**
  * What one command does to the state, before it is stamped: the types that the apply-*.ts files share.
  */
-import type { Epoch, LogIndex, WitnessId } from "../base/ids.js";
-import type { AuditKind, GroupState, State, StepName } from "../model/state.js";
+
+import type { LogIndex, WitnessId } from "../base/ids.js";
+import { FIELDS_VERSION, logVersionOf } from "../model/log/log-version.js";
+import { isNote, type RecordFields } from "../model/record.js";
+import type { AuditKind, AuditRecord, GroupState, State } from "../model/state.js";
 
 /** The stamp under which a command is applied. */
 export interface Stamp {
@@ -14,14 +17,7 @@ export interface Stamp {
 }
 
 /** An audit record without its stamp. */
-export interface AuditEvent {
-  readonly kind: AuditKind;
-  readonly group: string | null;
-  readonly epoch: Epoch | null;
-  readonly step: StepName | null;
-  readonly message: string;
-  readonly detail: readonly string[];
-}
+export type AuditEvent = Omit<AuditRecord, "index" | "seq" | "term" | "atMs" | "wallMs" | "leader">;
 
 /** An audit event that belongs to no plan. `group` is null for an event about the whole cluster. */
 export function auditEvent(
@@ -31,6 +27,17 @@ export function auditEvent(
   detail: readonly string[] = [],
 ): AuditEvent {
   return { kind, group, epoch: null, step: null, message, detail };
+}
+
+export function withFields(event: AuditEvent, fields: RecordFields): AuditEvent {
+  return { ...event, fields };
+}
+
+/** The event as the log version of `state` stores it. */
+export function storedEvent(state: Pick<State, "logVersion">, event: AuditEvent): AuditEvent {
+  if (logVersionOf(state) >= FIELDS_VERSION) return event;
+  const { fields: _, ...plain } = event;
+  return isNote(event) ? { ...plain, kind: "note" } : plain;
 }
 
 export type Change =

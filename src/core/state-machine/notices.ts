@@ -40,9 +40,9 @@ import {
   wantsClientEvents,
   wantsGroup,
 } from "../model/notify.js";
+import { isDrill } from "../model/old-records.js";
 import type { State } from "../model/state.js";
 import { BLOCKED } from "../model/status/diagnose.js";
-import { isDrill } from "../model/status/legacy-text.js";
 import { PRIMARY_UNKNOWN } from "../model/status/readiness.js";
 import { formerVoters, isBeingTakenOver } from "../model/takeover.js";
 import { faultText, newFaults } from "./apply-agents.js";
@@ -191,7 +191,9 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   }
   // Notices of one subject are merged, and each site's finding has its own text.
   if (command.kind === "compared")
-    return [{ event: "data_set_aside", ...common, subject: `${group.id}/${command.site}` }];
+    return command.diverged
+      ? [{ event: "data_set_aside", ...common, subject: `${group.id}/${command.site}` }]
+      : [];
   if (command.kind === "clients") return [{ event: command.isServed ? "served" : "not_served", ...common }];
   if (command.kind === "readiness") {
     const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...common };
@@ -214,7 +216,7 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   // Choosing the first primary moves nothing, so only its failure is reported.
   if (plan.kind === "initial" && event !== "switch_failed") return [];
   const move = { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch };
-  const isMarked = isDrill(plan) && logVersionOf(state) >= PAGING_VERSION;
+  const isMarked = isDrill(state, plan) && logVersionOf(state) >= PAGING_VERSION;
   return [{ event, ...common, switch: isMarked ? { ...move, drill: true } : move }];
 }
 

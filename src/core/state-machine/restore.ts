@@ -40,7 +40,7 @@ import {
 import { restoredHosts } from "./apply-agents.js";
 import { withRestoredFailsafe } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
-import { type AuditEvent, auditEvent } from "./change.js";
+import { type AuditEvent, auditEvent, storedEvent } from "./change.js";
 import { doubtedSource } from "./database/apply-data.js";
 import { withMove } from "./moves.js";
 
@@ -113,7 +113,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
   const groups: Record<string, GroupState> = {};
   const told: AuditEvent[] = [
     auditEvent(
-      "note",
+      "restore",
       null,
       `the cluster begins anew: ${restoring.what}`,
       members.map(({ witness, node }) => `${witness} is node ${node}`),
@@ -135,7 +135,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
       atMs: sinceMs,
       wallMs: restoring.wallMs,
       leader: restoring.by,
-      ...record,
+      ...storedEvent(state, record),
     }),
   );
   // The new cluster begins with a file, so that is where its configuration comes from.

@@ -1,10 +1,12 @@
 /** Builds a group's policy input, and the log command for the policy's decision. */
+
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { evaluateGroup } from "../health/health.js";
 import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import type { Command, DecideCommand } from "../model/log/command.js";
+import { FIELDS_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { drainsOnlyRequests, rollbackSteps, stepsOf } from "../plan/plan.js";
@@ -26,6 +28,7 @@ export type Seen = (group: GroupConfig, current: GroupState) => Pick<PolicyInput
 export function policyInputOf(state: State, id: string, present: Present, seen?: Seen): PolicyInput | null {
   const { config, maintenance } = state;
   if (config === null) return null;
+  const { logVersion } = state;
   const { witnesses = state.witnesses, liveStatus: _, ...known } = present;
   const inputOf = (name: string): PolicyInput | null => {
     const [group, current] = [findGroup(config, name), lookup(state.groups, name)];
@@ -33,7 +36,7 @@ export function policyInputOf(state: State, id: string, present: Present, seen?:
     const evaluated = seen?.(group, current) ?? {
       verdicts: evaluateGroup(config, group, witnesses, current),
     };
-    return { config, group, state: current, maintenance, ...known, ...evaluated };
+    return { config, group, state: current, maintenance, logVersion, ...known, ...evaluated };
   };
   const own = inputOf(id);
   const set = setOf(config, id);
@@ -78,7 +81,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     !(step === "drain" && (maySkipDrain || drainsOnlyRequests(group)) && isDown(from));
   const decisionOf = (
     { group, state }: PolicyInput,
-    { plan, from, to, reason, evidence, acceptsLoss, isForShutdown }: Move,
+    { plan, from, to, reason, evidence, acceptsLoss, isForShutdown, cause }: Move,
   ): DecideCommand => ({
     kind: "decide",
     group: group.id,
@@ -96,6 +99,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     ...(isApproval && state.proposal !== null ? { approves: state.proposal.index } : {}),
     ...(isDown(from) ? { leavesDownSite: true } : {}),
     ...(isForShutdown && { isForShutdown }),
+    ...(cause && (input.logVersion ?? 0) >= FIELDS_VERSION && { cause }),
     ...(acceptsLoss === true && group.data !== undefined ? { acceptsLoss } : {}),
   });
   const others = (input.partners ?? []).flatMap((partner) => {

@@ -56,7 +56,8 @@ function View({ data }: { readonly data: Data | null }): VNode {
   if (first === "witnesses") return <WitnessesPage data={data} />;
   if (first === "events") return <EventsPage data={data} />;
   if (group === undefined) return <OverviewPage data={data} />;
-  if (detail === undefined) return <Headline answer={{ tone: "wait", headline: group, text: waitingText() }} />;
+  if (detail === undefined)
+    return <Headline answer={{ tone: "wait", headline: group, text: waitingText() }} />;
   if (typeof detail === "string")
     return <Headline answer={{ tone: "unknown", headline: "Not found", text: detail }} />;
   if (moves === undefined || detail.move === null) return <GroupPage data={data} group={detail} />;

@@ -25,7 +25,9 @@ export async function logOut(): Promise<void> {
   stored("wall", "");
   const answer = await ask<object>("session", { method: "DELETE", body: {} });
   const isOut = answer !== null && !isRefused(answer);
-  update({ failure: isOut ? null : "You are still logged in: the witness has not confirmed the logout. Try again." });
+  update({
+    failure: isOut ? null : "You are still logged in: the witness has not confirmed the logout. Try again.",
+  });
   connect();
 }
 

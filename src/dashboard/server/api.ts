@@ -183,7 +183,8 @@ export class Api {
     const path = query.get("page") ?? "";
     const isPage = /^docs(\/[a-z\d-]+)+\.md$/.test(path);
     const text = isPage ? await readFile(new URL(path, PACKAGE)).catch(() => null) : null;
-    if (text === null) return refuse("invalid", "page is not in the manual: give one such as docs/start/install.md");
+    if (text === null)
+      return refuse("invalid", "page is not in the manual: give one such as docs/start/install.md");
     response.setHeader("content-type", "text/plain; charset=utf-8").end(text);
     return null;
   }

@@ -1,6 +1,5 @@
 /** The page of one group: what happens, where clients are sent, why, what each witness sees, and its past. Pure. */
 
-import { formatHold } from "../../text/hold.js";
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
 import type { AgentFailsafe, FailsafeStatus } from "../../core/model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
@@ -17,6 +16,7 @@ import { resume } from "../../core/state-machine/apply-group.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
 import { validateAbort } from "../../core/witness/requests/validate-write.js";
 import { dataPoints, withoutDataReasons } from "../../text/data.js";
+import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
 import { renderOutage } from "../../text/readiness.js";
@@ -364,7 +364,9 @@ function actionsOf(
       then === undefined
         ? null
         : [
-            ...(mode === "hold" ? [stopped(`${id} is ${formatHold(current, nowMs)}: ${current.holdReason}`)] : []),
+            ...(mode === "hold"
+              ? [stopped(`${id} is ${formatHold(current, nowMs)}: ${current.holdReason}`)]
+              : []),
             ...(rejection === null ? [] : [rejection]),
             `${then.action === "switch" ? "This" : "Nothing"} would begin at once: ${then.message}.`,
           ],

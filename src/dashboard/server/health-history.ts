@@ -1,9 +1,4 @@
-/**
- * The witnesses' observations of a group over time, and the majority's verdicts, from the audit records. Pure.
- *
- * Observation records have no fields for site, target and opinion, so their message is parsed. The message is
- * replicated state and changes only with the log version; a test parses what the state machine writes.
- */
+/** The witnesses' observations of a group over time, and the majority's verdicts, from the audit records. Pure. */
 import { logIndex, type SiteId, siteId } from "../../core/base/ids.js";
 import { evaluateGroup, evaluateSite, evaluateTarget } from "../../core/health/verdict.js";
 import { agentTarget } from "../../core/model/agents/lease.js";
@@ -17,6 +12,7 @@ import {
 import { lookup } from "../../core/model/group.js";
 import { movesOf } from "../../core/model/move.js";
 import type { Opinion } from "../../core/model/observation.js";
+import { fieldsOf } from "../../core/model/old-records.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import {
   type AuditRecord,
@@ -26,7 +22,6 @@ import {
   type State,
   type WitnessRecord,
 } from "../../core/model/state.js";
-import { readObservation, readWitnessChange } from "../../core/model/status/legacy-text.js";
 import type { Sighting } from "./view.js";
 
 /** Only the newest changes are replayed. */
@@ -126,13 +121,12 @@ function agentsStartedAt(
 }
 
 function changeOf(record: AuditRecord): Change | null {
-  const { atMs, wallMs, message } = record;
-  if (record.kind === "witness") {
-    const change = readWitnessChange(message);
-    return change && { record, ...change };
-  }
-  const seen = readObservation(message);
-  return seen && { record, witness: seen.witness, sighting: { atMs, wallMs, ...seen } };
+  const { atMs, wallMs } = record;
+  const { witness, result, site = "", target = "", text: evidence = "" } = fieldsOf(record);
+  if (witness === undefined) return null;
+  if (record.kind === "witness") return { record, witness, counts: result === "reporting" };
+  const opinion = result === "up" || result === "down" ? result : "unknown";
+  return { record, witness, sighting: { atMs, wallMs, witness, site, target, opinion, evidence } };
 }
 
 type Replayed = Omit<WitnessRecord, "stale" | "observations"> & {

@@ -1,5 +1,6 @@
 /** The overview page: the headline, what needs attention, and the sites. Pure. */
 
+import { isNote } from "../../core/model/record.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { listed, named, plural, span } from "../../text/words.js";
 import type { GroupFacts } from "./group-facts.js";
@@ -55,7 +56,7 @@ export function overviewOf(
     ...lines.filter((line) => !isUrgent(line)),
   ];
   const news = history.filter(
-    ({ kind }) => kind !== "observation" && kind !== "note" && !kind.startsWith("step_"),
+    ({ kind }) => kind !== "observation" && !isNote({ kind }) && !kind.startsWith("step_"),
   );
   return {
     answer,

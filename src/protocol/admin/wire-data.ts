@@ -39,6 +39,7 @@ type Internal =
   | "member"
   | "writeFailure"
   | "isRecovering"
+  | "recovery"
   | "needsUpkeep"
   | "whyStopped"
   | "isStartRefused"

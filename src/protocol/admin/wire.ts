@@ -24,6 +24,7 @@ import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
 import type { Evidence, OwnProbe, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
+import { NOTE_KINDS, type RecordFields } from "../../core/model/record.js";
 import type { OutdatedRecords } from "../../core/model/records.js";
 import type {
   AuditRecord,
@@ -39,6 +40,7 @@ import type {
   UngatedAgents,
   WitnessRecord,
 } from "../../core/model/state.js";
+import { PLAN_CAUSES } from "../../core/model/state.js";
 import type { MoveOutage } from "../../core/model/status/move-outage.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
@@ -169,6 +171,7 @@ const plan = message<
   from: nullable(site),
   to: site,
   reason: string,
+  cause: optional(openEnum(PLAN_CAUSES, "PLAN_CAUSE")),
   evidence: list(string),
   by: string,
   status: openEnum(["running", "done", "failed", "rolled_back"], "PLAN_STATUS"),
@@ -430,6 +433,7 @@ const auditRecord = message<AuditRecord>({
       "member",
       "proposal",
       "abort",
+      ...NOTE_KINDS,
     ],
     "AUDIT_KIND",
   ),
@@ -438,6 +442,18 @@ const auditRecord = message<AuditRecord>({
   step: nullable(stepName),
   message: string,
   detail: list(string),
+  fields: optional(
+    message<RecordFields>({
+      result: optional(string),
+      code: optional(string),
+      site: optional(string),
+      from: optional(string),
+      target: optional(string),
+      witness: optional(string),
+      node: optional(count),
+      text: optional(string),
+    }),
+  ),
 });
 
 /** Explanation. */

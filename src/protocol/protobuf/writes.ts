@@ -102,6 +102,7 @@ export function writeTables(fields: WriteFields): WriteTables {
       despiteChecks: option,
       primaryDown: option,
       primaryOff: option,
+      drill: option,
       ifEpoch,
     },
     hold: { group, by, reason: requiredReason, forMs: optional(holdMs), ifEpoch },

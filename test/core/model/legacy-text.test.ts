@@ -11,7 +11,7 @@ import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../../sim/docum
 import { ANYWHERE } from "../../../sim/world/network.js";
 import { World } from "../../../sim/world.js";
 import { withServices } from "../../../src/agent/host/found-addresses.js";
-import { epoch, logIndex, nodeId, siteId, witnessId } from "../../../src/core/base/ids.js";
+import { epoch, logIndex, siteId, witnessId } from "../../../src/core/base/ids.js";
 import { AgentWatch } from "../../../src/core/health/agent-watch.js";
 import { HostSilence } from "../../../src/core/health/host-silence.js";
 import { SameHostTargets } from "../../../src/core/health/same-host-targets.js";
@@ -46,7 +46,6 @@ import {
   group,
   LEADER,
   type Log,
-  seen,
   started,
   target,
   withPrimary,
@@ -250,7 +249,6 @@ test("a failover's decision and reason are read and shortened", () => {
   const [first = "", second = ""] = witness.state.history.flatMap(({ kind, message }) =>
     kind === "decision" ? message : [],
   );
-  assert.deepEqual([first, second].map(legacy.readFailover), [[], [SHOP, A, B]]);
   assert.deepEqual(
     [first, second].map((one) => legacy.namesEpoch(one, plan.epoch)),
     [false, true],
@@ -258,7 +256,6 @@ test("a failover's decision and reason are read and shortened", () => {
   assert.match(legacy.reworded(first), /^first switch /);
   assert.equal(legacy.withoutEvidence(`moved: ${plan.reason}`), "moved");
   assert.doesNotMatch(legacy.asObserved(plan.reason), /primary/);
-  assert.ok(!legacy.isTakeover(plan));
 });
 
 test("a blocked failover is explained without repeating that the primary is down", () => {
@@ -290,8 +287,7 @@ test("a hold is removed from the policy's sentence, whatever its reason says", (
 
 test("drills and takeovers are distinguished from other moves", async (context) => {
   const { world, primary, command, report } = await cluster(context, { tickMs: 50, oneCheck: true });
-  const kindOfMove = (): boolean[] =>
-    [legacy.isDrill, legacy.isTakeover].map((is) => is(report().group.plan ?? assert.fail()));
+  const kindOfMove = (): boolean[] => ["drill", "takeover"].map((one) => report().group.plan?.cause === one);
   assert.deepEqual(kindOfMove(), [false, false]);
   await command("drill shop --to b --wait-timeout 1ms");
   world.run(3000);
@@ -341,13 +337,6 @@ test("a configuration is refused without a word of the ticket", () => {
     refusalOf(group({ fence: { kind: "agent", drainMs: null, promoteMs: null } })),
     /^shop is changing its primary: `fence: agent` can begin.* when that is done$/,
   );
-});
-
-// Writer and reader share these words, so only stored history would show a change.
-test("the words that existing logs hold stay as they are", () => {
-  assert.equal(legacy.DRILL_REASON, "drill, move ");
-  assert.equal(legacy.TAKEOVER_REASON, "takeover without a majority of the witnesses");
-  assert.equal(legacy.calledOffText(3), "is removed: the replacement of node 3 is called off");
 });
 
 test("a failed plan's reason ends at the step's code, whatever the hook printed", () => {
@@ -431,71 +420,19 @@ test("an agent's failure is shown without its duration", () => {
 
 // Audit records
 
-test("observations and the changes of a witness are read back from their records", () => {
+test("a silent witness is called silent, and a step's record is shown without its plan", () => {
   const log = started(withLongNames(config()));
   const view = { kind: "observe", witness: WITNESS, abstaining: false, observations: [] } as const;
-  const evidence = `${LOOKALIKE} seen up by nobody (really)`;
-  for (const opinion of ["up", "down", "unknown"] as const) {
-    const { message } = recordOf(log, "observation", {
-      ...view,
-      observations: [seen(WEB_A, opinion, { text: evidence })],
-    });
-    assert.deepEqual(legacy.readObservation(message), {
-      witness: WITNESS,
-      site: A,
-      target: long("web"),
-      opinion,
-      evidence,
-    });
-    assert.equal(legacy.readWitnessChange(message), null);
-  }
-  const [stale, abstains] = [
-    { kind: "stale", witness: WITNESS },
-    { ...view, abstaining: true },
-  ] as const;
-  for (const command of [abstains, view, stale, view, stale, abstains]) {
-    const { message } = recordOf(log, "witness", command);
-    assert.deepEqual(legacy.readWitnessChange(message), { witness: WITNESS, counts: command === view });
-    assert.equal(legacy.reworded(message).includes("is silent"), command === stale);
-    assert.doesNotMatch(legacy.reworded(message), /heard again/, "the same record follows a first start");
-    assert.equal(legacy.readObservation(message), null);
-  }
-});
-
-test("a step counts as done by its outcome, whatever the hook printed", () => {
-  for (const outcome of [DONE, FAILED]) {
-    const log = started(withLongNames(config()));
-    log.must(decideCommand({ group: SHOP, to: A, steps: ["promote"] }));
-    log.must({ kind: "grant", group: SHOP, epoch: epoch(1), site: A });
-    const key = { group: SHOP, epoch: epoch(1), step: "promote", attempt: 1 } as const;
-    log.must({ kind: "begin", key, leader: LEADER });
-    const record = recordOf(log, "step_finished", {
-      kind: "finish",
-      key,
-      outcome: { ...outcome, message: LOOKALIKE },
-      next: outcome === DONE,
-    });
-    assert.equal(legacy.isStepDone(record), outcome === DONE);
-    assert.match(legacy.withoutPlan(record.message), new RegExp(`^promote ${outcome.kind}.*\\(old\\).*Bob`));
-  }
-});
-
-test("a replacement that was called off is found only for its own member", () => {
-  const log = started(withLongNames(config()));
-  const witness = { id: WITNESS, site: null, peers: ["10.0.9.1:7000"], admin: "10.0.9.1:7001", dns: null };
-  const node = log.state.nextNode;
-  const added = recordOf(log, "member", {
-    kind: "member_add",
-    witness,
-    replaces: nodeId(2),
-    node,
-    by: "ann",
-  });
-  const removed = recordOf(log, "member", { kind: "member_remove", node, by: "ann" });
-  assert.ok(legacy.isCalledOff(removed, WITNESS, 2));
-  assert.ok(!legacy.isCalledOff(added, WITNESS, 2));
-  assert.ok(!legacy.isCalledOff(removed, WITNESS, 3));
-  assert.ok(!legacy.isCalledOff(removed, WITNESS.slice(0, -1), 2));
+  assert.doesNotMatch(legacy.reworded(recordOf(log, "witness", view).message), /heard again/);
+  const { message } = recordOf(log, "witness", { kind: "stale", witness: WITNESS });
+  assert.match(legacy.reworded(message), /is silent/);
+  log.must(decideCommand({ group: SHOP, to: A, steps: ["promote"] }));
+  log.must({ kind: "grant", group: SHOP, epoch: epoch(1), site: A });
+  const key = { group: SHOP, epoch: epoch(1), step: "promote", attempt: 1 } as const;
+  log.must({ kind: "begin", key, leader: LEADER });
+  const outcome = { ...DONE, message: LOOKALIKE };
+  const record = recordOf(log, "step_finished", { kind: "finish", key, outcome, next: true });
+  assert.match(legacy.withoutPlan(record.message), /^promote done.*\(old\).*Bob/);
 });
 
 // Notices

@@ -38,7 +38,10 @@ test("a dead primary is proposed for a failover once, with its evidence, and not
   );
   assert.equal(kinds(log).at(-1), "proposal", "said once: no note beside it");
   assert.equal(standing.code, "awaits_approval");
-  assert.match(standing.message, /^failover to b waits for approval, and is proposed again .* within (1 min 0 s|59)/);
+  assert.match(
+    standing.message,
+    /^failover to b waits for approval, and is proposed again .* within (1 min 0 s|59)/,
+  );
 });
 
 test("an approval begins the switch, and the record names who gave it", () => {

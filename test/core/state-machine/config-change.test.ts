@@ -35,7 +35,7 @@ test("a change counts only for the version that it was made for, and a file not 
   log.must(change(2));
   assert.match(log.push(change(2)).reason, /version 2 is in force, from ann/);
   log.must({ kind: "config_adopt", source: "files", version: 2, text: "", by: "ann", reason: "" });
-  assert.match(log.push(change(3)).reason, /from the witnesses' files/);
+  assert.match(log.push(change(3)).reason, /has not stored its founding file/);
 });
 
 test("only the last versions are kept, and fewer of large documents", () => {

@@ -89,8 +89,8 @@ const CASES: readonly (readonly [
     LED,
     [moved("a"), moved("b")],
     "care",
-    "a failed over to dub: up to 1.4 s without service; b failed over to dub: up to 1.4 s without service. No standby until fra returns.",
-    /^Site fra is down. All 2 groups are served, but 2 are not ready to fail over.$/,
+    "Site fra is down. All 2 groups are served, but 2 are not ready to fail over.",
+    /^a failed over to dub: up to 1.4 s without service; b failed over .*. No standby until fra returns.\n/,
   ],
   [cluster("w3"), [group("a")], "care", "a is served from fra, but w3 does not respond."],
   [

@@ -697,7 +697,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await assertFitsPhone();
     await page.getByRole("link", { name: "Open w-b" }).waitFor();
     const manual = await page.getByRole("link", { name: "docs/incidents/no-leader.md" }).getAttribute("href");
-    const fetched = (url: unknown) => page.evaluate<string>(`fetch("${url}").then((answer) => answer.text())`);
+    const fetched = (url: unknown) =>
+      page.evaluate<string>(`fetch("${url}").then((answer) => answer.text())`);
     assert.match(await fetched(manual), /^# /);
     assert.match(await fetched(manual?.replace("incidents/no-leader", "../README")), /not in the manual/);
     await open("/groups/shop/moves/2");

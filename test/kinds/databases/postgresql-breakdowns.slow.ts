@@ -104,3 +104,26 @@ alone("a server whose logins are locked, or whose socket is gone, is not silent"
   await a.reopen();
   await answers(a);
 });
+
+alone(
+  "a recovery between two readings is noticed, and a lost session or a restart is none",
+  async ({ a }) => {
+    const recovery = async (): Promise<unknown> => {
+      await reads(a, ({ role }) => role === "primary");
+      return (await a.database.read()).recovery;
+    };
+    await a.lead();
+    await recovery();
+    await a.pgCtl("stop", "-m", "fast");
+    await a.must(RESUME);
+    assert.equal(await recovery(), undefined);
+    const others = "backend_type = 'client backend' AND pid <> pg_backend_pid()";
+    await a.sql(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE ${others}`);
+    assert.equal(await recovery(), undefined);
+    const writer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'";
+    const pid = await a.sql(writer);
+    process.kill(Number(pid), "SIGKILL");
+    await until("it has recovered", async () => ![pid, ""].includes(await a.sql(writer)));
+    assert.notEqual(await recovery(), undefined);
+  },
+);

@@ -95,6 +95,24 @@ const ROWS: readonly (readonly [what: string, edit: Edit, file: string, name: st
     "sim/data-restarts",
     "a lowered setting",
   ],
+  [
+    "a resume overtakes a hold that is being decided",
+    witness("requests/request-handler", "this.#objections.length > 0", "false"),
+    CLUSTER,
+    "cannot have seen",
+  ],
+  [
+    "a resume lifts a hold that came after its sender looked",
+    witness("requests/unseen-changes", "record.index > seenIndex", "false"),
+    CLUSTER,
+    "cannot have seen",
+  ],
+  [
+    "a server's own recovery leaves no record",
+    agent("database/restarts", "isByAgent || stopped.why !== undefined", "isByAgent"),
+    "sim/data-restarts",
+    "that its host restarts",
+  ],
 ];
 
 export const HOLDS: readonly Mutant[] = ROWS.map(([what, edit, file, name], at) => ({

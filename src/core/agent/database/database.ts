@@ -243,7 +243,6 @@ export class Database {
 
   claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
     const facts = reportedFacts(this.#facts);
-    const restart = this.#restarts.claim(monoMs);
     const { unwritable } = this.#writes;
     const { resumedWithout } = this.#check;
     const verified = this.#verified;
@@ -261,7 +260,7 @@ export class Database {
         ...(behind &&
           source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
         ...(resumedWithout && { resumedWithout }),
-        ...(restart && { restart }),
+        ...this.#restarts.claim(monoMs),
         ...(this.#hasCrashed(monoMs) && { hasCrashed: true }),
         ...(this.#confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),

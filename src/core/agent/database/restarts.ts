@@ -1,5 +1,5 @@
-/** Notices that a job has brought back a server which the agent had not stopped, so that the history can say why. */
-import type { DataFacts, Restart } from "../../model/database/data.js";
+/** Notices that a server has come back which the agent had not stopped, so that the history can say why. */
+import type { DataClaim, DataFacts, Restart } from "../../model/database/data.js";
 import { cutFaultText } from "../../model/status/readiness.js";
 import type { DataJob } from "./job.js";
 
@@ -13,7 +13,8 @@ export class Restarts {
   readonly #incarnation: number;
   /** Null: the server runs, or the agent has stopped it. */
   #stopped: { readonly why: string | undefined } | null = null;
-  #last: (Restart & { readonly atMonoMs: number }) | null = null;
+  #last: (Restart & { readonly atMonoMs: number; readonly isByAgent: boolean }) | null = null;
+  #recoveryId: string | undefined;
   #count = 0;
 
   constructor(incarnation: number) {
@@ -22,7 +23,7 @@ export class Restarts {
 
   /** `isByOthers`: the server is stopped, and neither a job nor the host's deadline did that. */
   onRead(
-    { role, whyStopped }: DataFacts,
+    { role, whyStopped, recovery }: DataFacts,
     monoMs: number,
     isByOthers: boolean,
     job: DataJob | undefined,
@@ -35,14 +36,26 @@ export class Restarts {
       return;
     }
     this.#stopped = null;
-    if (stopped === null || role === "empty" || job === undefined || !STARTING.includes(job.kind)) return;
-    const why = cutFaultText(stopped.why ?? "no error is known");
-    if (this.#last?.why === why && monoMs - this.#last.atMonoMs < REPEAT_MS) return;
-    this.#last = { id: `${this.#incarnation}.${++this.#count}`, why, atMonoMs: monoMs };
+    if (recovery !== undefined && recovery.id !== this.#recoveryId) {
+      this.#recoveryId = recovery.id;
+      return this.#keep(recovery.why, false, monoMs);
+    }
+    if (stopped === null || role === "empty") return;
+    const isByAgent = job !== undefined && STARTING.includes(job.kind);
+    // A server that a person stops and starts has not crashed.
+    if (isByAgent || stopped.why !== undefined)
+      this.#keep(stopped.why ?? "no error is known", isByAgent, monoMs);
   }
 
-  claim(monoMs: number): Restart | undefined {
-    const last = this.#last;
-    return last === null || monoMs - last.atMonoMs > REPORTED_MS ? undefined : { id: last.id, why: last.why };
+  claim(monoMs: number): Pick<DataClaim, "restart" | "recovery"> {
+    if (this.#last === null || monoMs - this.#last.atMonoMs > REPORTED_MS) return {};
+    const { id, why, isByAgent } = this.#last;
+    return isByAgent ? { restart: { id, why } } : { recovery: { id, why } };
+  }
+
+  #keep(reason: string, isByAgent: boolean, monoMs: number): void {
+    const why = cutFaultText(reason);
+    if (this.#last?.why === why && monoMs - this.#last.atMonoMs < REPEAT_MS) return;
+    this.#last = { id: `${this.#incarnation}.${++this.#count}`, why, atMonoMs: monoMs, isByAgent };
   }
 }

@@ -68,6 +68,8 @@ export interface DataFacts {
   readonly problem?: string;
   /** Role `unknown`: the database is recovering from a crash. It takes no writes now, but may at any moment. */
   readonly isRecovering?: true;
+  /** The last crash after which the running server has restarted its processes by itself. */
+  readonly recovery?: Restart;
   /** Role `stopped`: the failure that ended the server or its last start, in its own words if it gave any. */
   readonly whyStopped?: string;
   /** Role `stopped`: somebody has tried to start the server, and only the agent can, because it starts read-only. */
@@ -117,6 +119,7 @@ type ReportedFacts = Omit<
   DataFacts,
   | "writeFailure"
   | "isRecovering"
+  | "recovery"
   | "needsUpkeep"
   | "whyStopped"
   | "isStartRefused"
@@ -131,12 +134,13 @@ export function reportedFacts(facts: DataFacts): ReportedFacts {
     isStartRefused: _refused,
     hasCrashed: _crashed,
     isSilent: _silent,
+    recovery: _recovery,
     ...reported
   } = rest;
   return reported;
 }
 
-/** The agent has started a server that had crashed, or that somebody else had stopped. */
+/** A server has come back that had crashed, or that somebody other than its agent had stopped. */
 export interface Restart {
   /** Unique among the group's restarts. */
   readonly id: string;
@@ -272,6 +276,8 @@ export interface RejoinRequest {
 
 export interface RestartedCommand extends Restart {
   readonly kind: "restarted";
+  /** The agent has not started it. */
+  readonly isRecovery?: boolean;
   readonly group: string;
   readonly site: SiteId;
 }
@@ -317,6 +323,8 @@ export interface DataClaim {
   readonly resumedWithout?: MissingLog;
   /** The agent's last restart of the server, while that is recent. */
   readonly restart?: Restart;
+  /** Instead, its last recovery without the agent. */
+  readonly recovery?: Restart;
   /** The primary has crashed, a synced standby could take over, and the group is not on hold. */
   readonly hasCrashed?: boolean;
   /** This standby has less than it confirmed, according to the source. */

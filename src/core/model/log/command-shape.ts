@@ -15,6 +15,7 @@ import type { Branch } from "../database/history.js";
 import type { CredentialWarning } from "../notify.js";
 import type { Evidence, Observation } from "../observation.js";
 import type { SessionKey, StepKey, StepOutcome } from "../state.js";
+import { PLAN_CAUSES } from "../state.js";
 import { SERVICE_PARTS } from "../status/clients.js";
 import type { MoveOutage } from "../status/move-outage.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "../status/readiness.js";
@@ -102,6 +103,7 @@ const decide = {
   approves: optional(count),
   leavesDownSite: since(9, optional(flag)),
   isForShutdown: since(15, optional(flag)),
+  cause: since(16, optional(oneOf(PLAN_CAUSES))),
   acceptsLoss: since(11, optional(flag)),
   hostsOff: since(10, optional(list(text))),
 };
@@ -216,7 +218,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     isIntact: since(15, optional(flag)),
   },
   resumed: { group: text, site: text, id: text, bytes: count },
-  restarted: { group: text, site: text, id: text, why: text },
+  restarted: { group: text, site: text, id: text, why: text, isRecovery: since(16, optional(flag)) },
   gap: {
     group: text,
     site: text,

@@ -22,6 +22,7 @@ import type { MemberCommand } from "../members.js";
 import type { NotifyCommand } from "../notify.js";
 import type { Observation } from "../observation.js";
 import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "../state.js";
+import { type PlanCause } from "../state.js";
 import type { ClientsCommand } from "../status/clients.js";
 import type { MoveOutage } from "../status/move-outage.js";
 import type { Preflight } from "../status/readiness.js";
@@ -46,6 +47,7 @@ export interface DecideCommand {
   /** As in the plan. */
   readonly leavesDownSite?: boolean;
   readonly isForShutdown?: boolean;
+  readonly cause?: PlanCause;
   readonly acceptsLoss?: boolean;
   /** As in the command `hosts_off`; absent: none. */
   readonly hostsOff?: readonly string[];

@@ -90,6 +90,8 @@ export const PROMPT_SERVED_VERSION = 15;
 export const OUTAGE_VERSION = 15;
 /** A source's record says what was on disk. */
 export const DURABLE_VERSION = 16;
+/** Records have kinds of their own and fields, and a plan has a cause. */
+export const FIELDS_VERSION = 16;
 
 /** The oldest release that may run beside this one. */
 export const PREVIOUS_RELEASE = { version: "0.5.0", logVersion: 15 } as const;

@@ -1,12 +1,11 @@
 /**
- * The only file that may depend on the wording of Pointsman's own messages. Stored history and some replies supply
- * a sentence and nothing else, so these patterns recover the facts from it, or shorten it for display.
+ * Patterns over Pointsman's own messages. Some replies supply a sentence and nothing else, so these recover the facts
+ * from it, or shorten it for display. Those for stored records are in ../old-records.ts.
  *
  * New code puts its facts in fields beside the sentence. test/project/wording.test.ts enforces that, and
  * legacy-text.test.ts checks each pattern against the code that writes the sentence.
  */
-import type { Opinion } from "../observation.js";
-import type { AuditRecord, GroupState, Plan } from "../state.js";
+import type { GroupState, Plan } from "../state.js";
 import type { Fault } from "./readiness.js";
 
 // Faults
@@ -72,18 +71,6 @@ export function namesRequester({ by, reason }: Pick<Plan, "by" | "reason">): boo
   return reason.includes(`asked for by ${by}`);
 }
 
-/** A plan has no other sign of a drill or a takeover than the start of its reason. */
-export const DRILL_REASON = "drill, move ";
-export const TAKEOVER_REASON = "takeover without a majority of the witnesses";
-
-export function isDrill({ kind, reason }: Plan): boolean {
-  return kind === "switchover" && reason.startsWith(DRILL_REASON);
-}
-
-export function isTakeover({ kind, reason }: Plan): boolean {
-  return kind === "failover" && reason.startsWith(TAKEOVER_REASON);
-}
-
 /** "route failed after 1 attempt [foreign_change]", without the long sentence after the code. */
 export const withoutStepMessage = (endReason: string): string => endReason.replace(/(\[\w+\]): .*/, "$1");
 
@@ -113,49 +100,10 @@ export function causeOfFailure(evidence: string): string {
 
 // Audit records
 
-export function readObservation(
-  message: string,
-): (Record<"witness" | "site" | "target" | "evidence", string> & { readonly opinion: Opinion }) | null {
-  const [, site = "", target = "", seen = "unknown", witness, evidence = ""] =
-    /^site (\S+) of \S+: target (.+?) (?:seen (up|down)|no longer judged) by (\S+) \((.*)\)$/s.exec(
-      message,
-    ) ?? [];
-  return witness === undefined ? null : { witness, site, target, opinion: seen as Opinion, evidence };
-}
-
-/** `counts`: the witness's opinions count from this record on. */
-export function readWitnessChange(message: string): { witness: string; counts: boolean } | null {
-  const [, witness, isBack] =
-    /^witness (\S+) (?:is not heard of|(?:is heard again, and )?abstains|(is heard|judges) again)/.exec(
-      message,
-    ) ?? [];
-  return witness === undefined ? null : { witness, counts: isBack !== undefined };
-}
-
-/** The group, its old site and its new site; empty for any other decision. */
-export function readFailover(decision: string): string[] {
-  return /^failover of (\S+) from (\S+) to (\S+),/.exec(decision)?.slice(1) ?? [];
-}
-
 export const namesEpoch = (decision: string, epoch: number): boolean => decision.includes(`epoch ${epoch},`);
 
 /** A step's record without the description of its plan. */
 export const withoutPlan = (message: string): string => message.slice(message.indexOf("): ") + 3);
-
-export const isStepDone = ({ step, message }: AuditRecord): boolean =>
-  withoutPlan(message).startsWith(`${step} done: `);
-
-export function calledOffText(replaced: number): string {
-  return `is removed: the replacement of node ${replaced} is called off`;
-}
-
-export function isCalledOff({ kind, message }: AuditRecord, witness: string, replaced: number): boolean {
-  return (
-    kind === "member" &&
-    message.startsWith(`member ${witness} (`) &&
-    message.includes(calledOffText(replaced))
-  );
-}
 
 /** What follows "initial to SITE" in our own sentences. */
 const AFTER_PLAN = [

@@ -40,7 +40,7 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   const request = { site, index: stamp.index, ...(discard === undefined ? {} : { discard }) };
   const consent = discard === undefined ? "" : ", discarding the data that only it has";
   const message = `${by} asks site ${site} of ${group.id} to rejoin${consent}${detail === undefined ? "" : `: ${detail}`}`;
-  return withGroup(state, { ...group, rejoins: [...others, request] }, auditEvent("note", group.id, message));
+  return withGroup(state, { ...group, rejoins: [...others, request] }, auditEvent("data", group.id, message));
 }
 
 function synced(state: State, stamp: Stamp, group: GroupState, request: CommandOf<"synced">): Change {
@@ -68,7 +68,7 @@ function synced(state: State, stamp: Stamp, group: GroupState, request: CommandO
   return withGroup(
     state,
     { ...group, source },
-    ...(sites === before.synced.join(", ") ? [] : [auditEvent("note", group.id, message)]),
+    ...(sites === before.synced.join(", ") ? [] : [auditEvent("data", group.id, message)]),
   );
 }
 
@@ -107,7 +107,7 @@ function acceptRestore(
     reached: { branches, activity: "", followers: [], atMs: stamp.nowMs, abandons },
   };
   const message = `${by} accepts the database of ${group.id} at ${site} as it is, although ${detail}`;
-  return withGroup(state, after, auditEvent("note", group.id, message));
+  return withGroup(state, after, auditEvent("data", group.id, message));
 }
 
 /** Puts the source in doubt: another cluster may since have let the primary write alone, or have moved the data. */

@@ -16,10 +16,10 @@ import {
 } from "../../model/database/set-aside.js";
 import { describeLoss, formatBytes, formatTransactions } from "../../model/database/text.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, SET_ASIDE_VERSION } from "../../model/log/log-version.js";
+import { FIELDS_VERSION, logVersionOf, SET_ASIDE_VERSION } from "../../model/log/log-version.js";
 import { movesOf, writeMove } from "../../model/move.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
-import { auditEvent, type Change, refused, withGroup } from "../change.js";
+import { type AuditEvent, auditEvent, type Change, refused, withFields, withGroup } from "../change.js";
 
 /** Findings kept for each agent of a site. One is not enough, because a restored host reports an earlier one again. */
 const FINDINGS_KEPT = 8;
@@ -52,9 +52,17 @@ export function compared(state: State, { group: id, site, diverged, isIntact }: 
   const group = { ...before, formerSources: formerSources.filter((one) => one.site !== site) };
   const epoch = replacedIn(before, site) ?? null;
   const claim = [group.plan, ...movesOf(group)].find((move) => move?.epoch === epoch)?.loss;
+  const lossEvent = (message: string, result: string): AuditEvent => ({
+    ...auditEvent("loss", id, message),
+    epoch,
+    fields: { result, site },
+  });
   if (diverged === undefined) {
     const cleared = isIntact && claim && mayHaveLost(claim) && { ...claim, setAside: { transactions: 0 } };
-    return withGroup(state, cleared ? withLoss(group, epoch, cleared) : group);
+    if (!cleared) return withGroup(state, group);
+    const news = `the switch of ${id} from ${site} has lost nothing: ${describeLoss(cleared)}`;
+    const events = logVersionOf(state) < FIELDS_VERSION ? [] : [lossEvent(news, "none")];
+    return withGroup(state, withLoss(group, epoch, cleared), ...events);
   }
   if (!isUnreported(before, site, diverged)) return refused("this finding is in the history already");
 
@@ -68,7 +76,7 @@ export function compared(state: State, { group: id, site, diverged, isIntact }: 
   return withGroup(
     state,
     { ...(loss === undefined ? group : withLoss(group, epoch, loss)), toldFindings: reported },
-    { kind: "note", group: id, epoch, step: null, message, detail: [] },
+    lossEvent(message, "set_aside"),
   );
 }
 
@@ -82,7 +90,7 @@ export function resumed(state: State, command: ResumedCommand): Change {
   return withGroup(
     state,
     { ...group, toldFindings: findingsWith(config, group, { site, id }) },
-    auditEvent("note", group.id, message),
+    withFields(auditEvent("loss", group.id, message), { result: "resumed", site }),
   );
 }
 

@@ -6,7 +6,7 @@ import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/d
 import { type Branch, newestOf, shortfall } from "../../model/database/history.js";
 import { isReported, isUnreported, replacedIn } from "../../model/database/set-aside.js";
 import { lookup } from "../../model/group.js";
-import { DURABLE_VERSION, logVersionOf } from "../../model/log/log-version.js";
+import { DURABLE_VERSION, FIELDS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import { syncRefusal } from "../../state-machine/database/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -83,13 +83,16 @@ export class DataRecords {
     }
   }
 
-  /** Logs each restart of a database by its agent, once. */
+  /** Logs each restart or recovery of a database, once. */
   proposeRestarted(): void {
     for (const group of this.#data.groups) {
       const { recordedRestarts = [] } = lookup(this.#context.state.groups, group.id) ?? {};
       const key = `restarted ${group.id}`;
       for (const { site } of group.sites) {
-        const restart = this.#data.currentClaimAt(group, site)?.restart;
+        const claim = this.#data.currentClaimAt(group, site);
+        const isLoggable = logVersionOf(this.#context.state) >= FIELDS_VERSION;
+        const restart =
+          claim?.recovery && isLoggable ? { ...claim.recovery, isRecovery: true } : claim?.restart;
         if (restart === undefined || recordedRestarts.includes(restart.id)) continue;
         if (!this.#context.isProposed(key))
           this.#context.propose(key, { kind: "restarted", group: group.id, site, ...restart });

@@ -3,7 +3,6 @@
  * against the state and its additional knowledge. Pending requests are tracked in pending-requests.ts.
  */
 
-import { seenIndexOf } from "./unseen-changes.js";
 import { type LogIndex, NO_NODE, type Term, type WitnessId } from "../../base/ids.js";
 import { NO_ACCESS } from "../../model/access.js";
 import {
@@ -35,6 +34,7 @@ import type { Membership } from "../members/membership.js";
 import { explain, movesReport } from "../status/report.js";
 import type { WitnessContext } from "../witness-context.js";
 import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
+import { seenIndexOf } from "./unseen-changes.js";
 import type { Newcomers } from "./validate-accept-host.js";
 import { type HeardAgents, validateLeave } from "./validate-leave.js";
 import {

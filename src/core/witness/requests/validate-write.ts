@@ -5,7 +5,6 @@
  * in the log.
  */
 
-import { refuseUnseenChange, seenIndexOf } from "./unseen-changes.js";
 import { assertNever } from "../../base/assert.js";
 import type { SiteId } from "../../base/ids.js";
 import {
@@ -45,6 +44,7 @@ import type { FailsafeMembers } from "../leases/failsafe-members.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "../policy-input.js";
 import { withLoggedSilence } from "../status/failsafe-status.js";
 import { readinessOf } from "../status/readiness.js";
+import { refuseUnseenChange, seenIndexOf } from "./unseen-changes.js";
 import { type Newcomers, validateAcceptHost } from "./validate-accept-host.js";
 import { refuseOutdatedSource, validateRejoin } from "./validate-rejoin.js";
 
@@ -222,7 +222,8 @@ export function validateGroupWrite(
       const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
       const moveOf = ({ from, evidence, despite }: Omit<typeof validated, "kind">, why: string): Move => {
         const reason = despite === null ? why : `${why}, although site ${write.to} ${despite}`;
-        return { plan: "switchover", from, to: write.to, reason, evidence, acceptsLoss: despite !== null };
+        const move = { from, to: write.to, reason, evidence, acceptsLoss: despite !== null };
+        return { plan: "switchover", ...move, ...(write.drill === true && { cause: "drill" }) };
       };
       const others = (validated.others ?? []).map((one) => ({
         ...moveOf(one, `${asked}, together with ${group.id}`),

@@ -14,9 +14,9 @@ import {
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import type { Observation, ProbeResult } from "../../model/observation.js";
+import { isDrill } from "../../model/old-records.js";
 import { isZoneRoute } from "../../model/route.js";
 import { clientKey, type ExpectedFailure, PLANNED_MS } from "../../model/status/clients.js";
-import { isDrill } from "../../model/status/legacy-text.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** Added to a TTL, for secondary name servers and neighbour caches. Unit: ms. */
@@ -121,7 +121,7 @@ export class ClientProbes {
   #isMeasuringDrill({ group, watch }: Probed): boolean {
     const { state } = this.#context;
     const plan = lookup(state.groups, group.id)?.plan;
-    if (plan == null || state.config === null || !isDrill(plan)) return false;
+    if (plan == null || state.config === null || !isDrill(state, plan)) return false;
     if (plan.status !== "running" && !watch.isFailing) return false;
     return (
       this.#context.moment.nowMs - plan.startedAtMs < PLANNED_MS + 1000 * cacheSeconds(state.config, group)

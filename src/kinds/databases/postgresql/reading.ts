@@ -1,4 +1,5 @@
 /** Reads the server's role and positions, on a connection of its own. */
+
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/database/data.js";
 import { abortAfter } from "../../../io/deadline.js";
@@ -7,6 +8,7 @@ import { silent } from "../driver.js";
 import { CrashWatch } from "./crash.js";
 import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
+import { RecoveryWatch } from "./recoveries.js";
 import { BLOCKER } from "./replay.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
@@ -42,6 +44,7 @@ export const followsSql = (
   AND (greatest(latest_end_lsn, flushed_lsn) <= pg_last_wal_replay_lsn() OR abs(extract(epoch FROM now() - backend_start)) > 0.3))`;
 
 interface Primary {
+  readonly backend: number;
   readonly timeline: number;
   readonly position: number;
   readonly whole: number | null;
@@ -54,6 +57,7 @@ interface Primary {
 }
 
 interface Standby {
+  readonly backend: number;
   readonly timeline: number;
   readonly position: number;
   readonly replayed: number;
@@ -65,13 +69,13 @@ interface Standby {
 
 const query = (server: Server): string => `SELECT pg_is_in_recovery() AS standby \\gset
 \\if :standby
-SELECT json_build_object('timeline', ${newest("[0-9A-F]{16}")},
+SELECT json_build_object('backend', pg_backend_pid(), 'timeline', ${newest("[0-9A-F]{16}")},
   'replayed', pg_last_wal_replay_lsn() - '0/0', 'position', ${RECEIVED},
   'idle', ${IS_IDLE}, 'blocker', ${BLOCKER},
   'paused', pg_is_in_recovery() AND pg_is_wal_replay_paused(),
   'upstream', CASE WHEN ${followsSql(server)} THEN current_setting('primary_conninfo') END);
 \\else
-SELECT json_build_object('timeline', ${TIMELINE},
+SELECT json_build_object('backend', pg_backend_pid(), 'timeline', ${TIMELINE},
   'streams', ${STREAMS},
   'position', pg_current_wal_flush_lsn() - '0/0', 'whole', ${FLUSHED_WHOLE}, 'activity', ${ACTIVITY},
   'names', current_setting('synchronous_standby_names'), 'durable', ${IS_DURABLE},
@@ -95,6 +99,7 @@ export class Reader {
   readonly silence: SilenceWatch;
   readonly #server: Server;
   readonly #crashes: CrashWatch;
+  readonly #recoveries = new RecoveryWatch();
   readonly #streams: Streams;
   readonly #stops: StopWatch;
   /** The reading since which replay has been behind. */
@@ -143,12 +148,13 @@ export class Reader {
     if (!wasOpen || this.#meter === null || this.#meter.timeline !== written)
       this.#meter = new HistoryMeter(server, written);
     const meter = this.#meter;
+    const recovery = await this.#recoveries.onAnswered(this.session, pidFile.pid, row.backend);
     if ("names" in row) {
       const [history, streams] = await Promise.all([
         meter.read(row.whole),
         this.#streams.evaluate(row.streams),
       ]);
-      return { ...this.#primary(row), ...history, ...streams };
+      return { ...this.#primary(row), ...history, ...streams, ...recovery };
     }
     if (!isJobRunning && (await server.isPromoting()))
       return silent("unknown", "PostgreSQL is being promoted");
@@ -163,6 +169,7 @@ export class Reader {
       ...(following === undefined && (await this.#isOverwritten(row)) && { problem: OVERWRITTEN }),
       ...(row.blocker !== null && { blockingReader: oneLine(row.blocker) }),
       ...(row.paused ? { problem: PAUSED } : {}),
+      ...recovery,
     };
   }
 

@@ -110,6 +110,7 @@ export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
   behind: optional(message<NonNullable<DataClaim["behind"]>>({ epoch: epochCount, branches, why: text })),
   resumedWithout: optional(message<MissingLog>({ id: text, bytes: count })),
   restart: optional(message<Restart>({ id: text, why: text })),
+  recovery: optional(message<Restart>({ id: text, why: text })),
   hasCrashed: optional(flag),
   knowsStrict: optional(flag),
   disputes: optional(flag),

@@ -1,9 +1,10 @@
 /** A write that says what its sender saw does nothing once that is out of date. */
-import { HISTORY_MAX } from "../../../../src/core/model/state.js";
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../../src/core/base/ids.js";
 import { agentTarget } from "../../../../src/core/model/agents/lease.js";
+import { HISTORY_MAX } from "../../../../src/core/model/state.js";
 import { newConfigRefusal } from "../../../../src/core/state-machine/apply-config.js";
 import {
   type GroupWrite,
@@ -14,7 +15,7 @@ import { A, B, config, group, type Log, seen, W, withPrimary } from "../../model
 
 const common = { group: "shop", by: "ann", reason: "why" } as const;
 
-function judged({ state, nowMs }: Log, write: GroupWrite): string {
+function judged({ state, nowMs }: Pick<Log, "state" | "nowMs">, write: GroupWrite): string {
   const result = validateGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs, write);
   return result.kind === "refused" ? result.code : result.kind;
 }
@@ -41,7 +42,7 @@ test("a resume is outdated by a hold that its sender has not seen, or that the h
   assert.equal(judged(log, { ...resume, ifIndex: log.state.appliedIndex }), "resume");
   const other = { ...(log.state.history.at(-1) ?? assert.fail()), group: "mail" };
   const state = { ...log.state, history: Array.from({ length: HISTORY_MAX }, () => other) };
-  assert.equal(judged({ state, nowMs: log.nowMs } as Log, resume), "outdated");
+  assert.equal(judged({ state, nowMs: log.nowMs }, resume), "outdated");
 });
 
 test("a rejection that names a site is outdated when another one is proposed", () => {
