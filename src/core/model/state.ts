@@ -22,7 +22,7 @@ import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
-import { type AuditRecord } from "./record.js";
+import type { AuditRecord } from "./record.js";
 import type { OutdatedRecords } from "./records.js";
 import type { NotServed } from "./status/clients.js";
 import type { FormerTtl, MoveOutage } from "./status/move-outage.js";

@@ -12,8 +12,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { isExpired, isSameSwitch, keepsServingSite, type Switch } from "../model/group.js";
-import type { Proposal } from "../model/state.js";
-import { type PlanCause } from "../model/state.js";
+import type { PlanCause, Proposal } from "../model/state.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration } from "./evidence-text.js";
 

@@ -25,7 +25,7 @@ import {
   witnessConfigOf,
 } from "../model/members.js";
 import { fieldsOf } from "../model/old-records.js";
-import { type RecordFields } from "../model/record.js";
+import type { RecordFields } from "../model/record.js";
 import type { State, WitnessRecord } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
 import { auditEvent, type Change, refused, type Stamp, withFields } from "./change.js";

@@ -56,7 +56,8 @@ test("20 viewers are kept up to date while 1,000 groups lose their site", { skip
     await allArrive();
     assert.deepEqual(new Set(progress.moves.values()), new Set([1]), "each group moves once");
     const served = `Site a is down. ${ALL_SERVED}`;
-    await headline(`and ${GROUPS - 3} more failed over to b`);
+    await headline(served);
+    await page.locator(".answer p", { hasText: `and ${GROUPS - 3} more failed over to b` }).waitFor();
     assert.ok(await scene.reach(() => viewers.allSee(served)), "all streams bring the end of the failover");
 
     t.diagnostic(`viewers: ${JSON.stringify(await viewers.end())}`);
