@@ -286,9 +286,7 @@ export function finish(state: State, stamp: Stamp, command: CommandOf<"finish">)
     outcome,
   };
   const routed =
-    step === "route" && outcome.kind === "done"
-      ? { code: plan.kind, site: plan.to, epoch: plan.epoch }
-      : group.routed;
+    step === "route" && outcome.kind === "done" ? { site: plan.to, epoch: plan.epoch } : group.routed;
   const written =
     routed === group.routed ? group : withTtlCountdown(withRecordsWritten(group, plan.epoch), stamp.nowMs);
   const words = `${outcome.kind}${outcome.kind === "done" ? "" : ` [${outcome.code}]`}: ${outcome.message}`;
