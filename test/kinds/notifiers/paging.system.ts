@@ -1,4 +1,5 @@
 /** What reaches a webhook and a pager, and when. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
@@ -7,6 +8,7 @@ import { readNotify } from "../../../src/config/notify.js";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import type { Command } from "../../../src/core/model/log/command.js";
+import { FIELDS_VERSION, logVersionOf } from "../../../src/core/model/log/log-version.js";
 import { NOTIFY_EVENTS } from "../../../src/core/model/notify.js";
 import type { PlanKind } from "../../../src/core/model/state.js";
 import { AlarmIncidents } from "../../../src/core/witness/alerts/client-alarm.js";
@@ -70,7 +72,9 @@ function clients(group: string, isServed: boolean): Command {
 function begin(log: Log, plan: PlanKind, reason = "because"): void {
   const { lastEpoch, ticket } = log.group;
   const to = ticket.site === A ? B : A;
-  log.must(decideCommand({ epoch: epoch(lastEpoch + 1), plan, from: ticket.site, to, reason }));
+  const isMarked = plan === "switchover" && reason === DRILL && logVersionOf(log.state) >= FIELDS_VERSION;
+  const command = decideCommand({ epoch: epoch(lastEpoch + 1), plan, from: ticket.site, to, reason });
+  log.must({ ...command, ...(isMarked && { cause: "drill" }) });
 }
 
 function move(log: Log, plan: PlanKind, reason?: string): void {
