@@ -58,11 +58,7 @@ function staysWhile({ world, current }: DetectionScene, promise: string, what: s
   const before = current()?.lastEpoch;
   world.run(WATCHED_MS);
   const { lastEpoch, plan, id } = current() ?? {};
-  if (
-    lastEpoch !== before &&
-    plan?.kind === "failover" &&
-    plan.reason.includes(`${BEATING.target} is seen down`)
-  )
+  if (lastEpoch !== before && plan?.kind === "failover" && plan.reason.includes(BEATING.target))
     throw new Violation(promise, `${id} moves although only ${what}: ${plan.reason}`);
 }
 

@@ -3,8 +3,10 @@
  * log shows its outcome. Accepted: present once, at the index in the answer. Refused: absent, even if copies of the
  * write were still in flight. Unknown or unanswered: present at most once. A repeated named write gets the same answer.
  */
+
 import type { AdminResponse } from "../../src/core/model/admin.js";
 import { isSafeToRetry } from "../../src/core/model/code.js";
+import { isNote } from "../../src/core/model/record.js";
 import type { AuditKind, AuditRecord } from "../../src/core/model/state.js";
 import type { AskedRequest, Clients } from "../clients.js";
 import { Violation } from "../violation.js";
@@ -25,7 +27,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
 export function checkAnswers(clients: Clients, records: readonly AuditRecord[]): void {
   const causedBy = new Map<string, AuditRecord[]>();
   for (const record of records) {
-    const name = CAUSE[record.kind]?.exec(record.message)?.[1];
+    const name = CAUSE[isNote(record) ? "note" : record.kind]?.exec(record.message)?.[1];
     if (name === undefined) continue;
     const known = causedBy.get(name) ?? [];
     // One write decides the plans of all groups that move together, and may note that hosts are off.

@@ -28,7 +28,7 @@ export function checkBudget(config: ClusterConfig, records: readonly AuditRecord
         isAutomatic = MOVE.test(message);
         const recent = moved.filter((endedAtMs) => endedAtMs > atMs - withinMs);
         const followsPartner =
-          setOf(config, id).length > 0 && /by policy: the \w+ to \w+ \(epoch \d+\) failed/.test(message);
+          setOf(config, id).length > 0 && /by policy: the [\w ]+? to \w+ failed/.test(message);
         if (isAutomatic && !hasFailed && !followsPartner && recent.length >= switches)
           throw new Violation(
             "S5 Budget",

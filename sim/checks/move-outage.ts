@@ -1,12 +1,14 @@
 /**
  * A move's time without service is true (S7). It never changes once it is stored, and it is at least as long as the
- * outage of a client that tries all the time, and whose resolver caches for the whole TTL.
+ * outage of a client that tries all the time. With the TTL, it also covers one whose resolver caches for that long.
  */
+
 import type { SiteId } from "../../src/core/base/ids.js";
 import { findGroup, type GroupConfig, isRequiredOfPrimary, targetKey } from "../../src/core/model/config.js";
 import { hasActed, movesOf } from "../../src/core/model/move.js";
 import { leavesFailedSite } from "../../src/core/model/primary-checks.js";
 import { EMPTY_STATE, type GroupState, type Plan, type State } from "../../src/core/model/state.js";
+import { figuresOf } from "../../src/core/model/status/move-outage.js";
 import { FIRST_GROUPS } from "../document.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
@@ -141,8 +143,10 @@ export class MoveOutages {
     const staleUntilMs = site === undefined || site === to ? 0 : (cachedUntilMs.get(site) ?? 0);
     const trueMs = Math.max(last.untilMs, staleUntilMs) - first.fromMs;
     const cachedMs = Math.max(0, staleUntilMs - last.untilMs);
-    this.compared.push({ upToMs: outage.upToMs, trueMs });
-    if (outage.upToMs < (trueMs - cachedMs) * this.#slowestRate + cachedMs)
+    const { upToMs, ttlMs } = figuresOf(outage);
+    this.compared.push({ upToMs, trueMs: trueMs - cachedMs });
+    const leastMs = (trueMs - cachedMs) * this.#slowestRate;
+    if (upToMs < leastMs || upToMs + ttlMs < leastMs + cachedMs)
       throw new Violation(
         HOLDS,
         `move ${epoch} of ${group} has ${JSON.stringify(outage)}, but its client failed for ${trueMs} ms from ${first.fromMs}`,

@@ -16,6 +16,7 @@ import {
   REPORT_WITHIN_MS,
   type ReceiverConfig,
 } from "../../src/core/model/notify.js";
+import { fieldsOf } from "../../src/core/model/old-records.js";
 import { isNote } from "../../src/core/model/record.js";
 import type { AuditRecord, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
@@ -34,15 +35,18 @@ const WARNING = { key: "token ci", subject: "token ci", text: "token ci expires"
 
 /** The events that can be derived from an audit record alone. */
 const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean])[] = [
-  ["switch_begun", ({ kind, message }) => kind === "decision" && !message.startsWith("initial ")],
-  ["switch_done", ({ kind, message }) => kind === "plan_done" && !message.startsWith("initial ")],
+  ["switch_begun", ({ kind, message }) => kind === "decision" && !message.startsWith("first switch ")],
+  [
+    "switch_done",
+    ({ kind, group, message }) => kind === "plan_done" && !message.startsWith(`${group} started `),
+  ],
   ["switch_failed", ({ kind }) => kind === "plan_failed" || kind === "plan_rolled_back"],
   ["data_set_aside", isFinding],
   ["gate_gap", isGapOutsideSwitch],
   ["on_hold", ({ kind }) => kind === "hold"],
   ["resumed", ({ kind }) => kind === "resume"],
   ["proposal", ({ kind, message }) => kind === "proposal" && message.includes(" waits for approval: ")],
-  ["witness_lost", ({ kind, message }) => kind === "witness" && message.includes(" is not heard of;")],
+  ["witness_lost", (record) => record.kind === "witness" && fieldsOf(record).result === "silent"],
   [
     "not_ready",
     ({ kind, group, message }) => isNote({ kind }) && message.startsWith(`${group} is not ready `),

@@ -11,8 +11,8 @@ import type { AgentEffect, AgentInput, Memory } from "../../src/core/agent/contr
 import type { HandoverState } from "../../src/core/agent/handover-state.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agents/agent.js";
+import { SERVICES_FOUND } from "../../src/core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../src/core/model/agents/failsafe.js";
-import { SERVICES_FOUND } from "../../src/core/model/status/legacy-text.js";
 import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";

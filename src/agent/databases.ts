@@ -218,10 +218,14 @@ export class HostedDatabase {
   }
 
   async #read(): Promise<DataFacts> {
-    const { whyAsynchronous } = this.database;
+    const { whyAsynchronous, isDurable } = this.database;
     const reading = await this.database.read();
     const facts = this.#writes.addTo(reading, this.#untilMonoMs !== Number.POSITIVE_INFINITY);
-    return { ...facts, ...(whyAsynchronous !== null && { whyAsynchronous }) };
+    return {
+      ...facts,
+      ...(whyAsynchronous !== null && { whyAsynchronous }),
+      ...(isDurable && { isDurable }),
+    };
   }
 
   async #carryOut(job: DataJob, signal: AbortSignal): Promise<JobOutcome> {

@@ -269,6 +269,11 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const listening = new ListeningCheck(config);
   const unfenced = new UnfencedCheck(config);
   const fences = new Map(groups.map(({ group, ports }) => [group, ports && reportedPorts(ports)]));
+  const indirect = new Set(
+    groups.flatMap(({ group, keepalived }) => (keepalived === undefined ? [] : group)),
+  );
+  /** By the trouble that its absence is reported as. */
+  const absentUnits = new Map<string, string>();
   const shutdown = new ShutdownDelay(config, host.services, {
     onBegun: () => {
       log.info({ event: "shutdown" }, "this host is shutting down, and waits until its groups have moved");
@@ -367,10 +372,13 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
       const troubles = host.troubles();
       const withHost = report.groups.map((claim) => {
         const ports = fences.get(claim.group);
+        const unit = absentUnits.get(claim.trouble ?? "");
         return {
           ...claim,
           trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
           ...(ports && { ports }),
+          ...(unit && { unit }),
+          ...(indirect.has(claim.group) && { isIndirect: true }),
         };
       });
       departures.reclaimPorts(report, durable);
@@ -428,7 +436,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     () => {
       shutdown.install();
       preflight.start();
-      watchProcesses(config, runtime, preflight, looks, log, ending.signal);
+      watchProcesses(config, runtime, preflight, looks, absentUnits, log, ending.signal);
     },
     note !== undefined || openGates.size > 0 ? HEAD_START_MS : 0,
   );
@@ -475,6 +483,7 @@ function watchProcesses(
   runtime: AgentRuntime,
   preflight: HostPreflight,
   looks: Looks,
+  absentUnits: Map<string, string>,
   log: Log,
   signal: AbortSignal,
 ): void {
@@ -484,6 +493,7 @@ function watchProcesses(
         preflight.onWatched(group, watch, found);
         if (found.kind === "unknown") return;
         const absent = found.kind === "absent" ? found.why : null;
+        if (absent !== null && watch.kind === "unit") absentUnits.set(absent, watch.name);
         runtime.post({ kind: "watched", group, watch: at, absent });
         const state = found.kind === "restarting" ? "is being restarted by systemd" : "runs";
         log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} ${state}`}`);

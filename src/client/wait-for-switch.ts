@@ -79,7 +79,7 @@ export async function waitForSwitch(
     }
     await sleep(POLL_INTERVAL_MS);
   }
-  const message = `the switch of ${group} (epoch ${epoch}) has not ended after ${span(timeoutMs)}, and goes on`;
+  const message = `the switch of ${group} has not ended after ${span(timeoutMs)}, and goes on`;
   throw new AdminError("unknown", "still_running", message, { index, epoch });
 }
 

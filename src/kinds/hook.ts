@@ -165,11 +165,7 @@ function hookOutcome(
     );
   }
   if (result.aborted)
-    return unknown(
-      "cancelled",
-      `${program} was stopped after ${tookMs} ms, and may have done its work`,
-      detail,
-    );
+    return unknown("cancelled", `${program} was stopped, and may have done its work`, detail);
   if (exitCode === 0) return done(`${program} succeeded in ${tookMs} ms`, detail);
   if (exitCode === EXIT_TEMPFAIL) {
     return unknown("hook_tempfail", `${program} asks to be run again (exit code ${EXIT_TEMPFAIL})`, detail);

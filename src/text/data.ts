@@ -1,12 +1,6 @@
 /** A group's databases as text, for `status` and the dashboard. Pure. */
 import type { DataReport, GroupReport } from "../core/model/admin.js";
-import {
-  type DataFacts,
-  type DataLoss,
-  mayHaveLost,
-  REJOIN_WAITS,
-  type SiteData,
-} from "../core/model/database/data.js";
+import { type DataFacts, type DataLoss, mayHaveLost, type SiteData } from "../core/model/database/data.js";
 import {
   describeChoices,
   describeDiverged,
@@ -17,8 +11,6 @@ import {
 import { isUnbuilt } from "../core/model/database/unbuilt-standby.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import { fitnessAt } from "../core/model/status/diagnose.js";
-import { isRejoinFailure, withoutQuoted } from "../core/model/status/legacy-text.js";
-import type { Obstacle } from "../core/model/status/readiness.js";
 import type { Paint } from "./terminal.js";
 import { listed, span } from "./words.js";
 
@@ -27,6 +19,10 @@ export interface DataPoint {
   readonly tone: "fine" | "care" | "unknown";
   readonly text: string;
   readonly notes: readonly string[];
+  /** It would follow from a standby that cannot reach its primary. */
+  readonly isOfLink?: boolean;
+  readonly hasFailedRejoin?: boolean;
+  readonly hasDiskFault?: boolean;
 }
 
 /** Describes the loss guarantee, each site, and the last switch's loss, unless that switch's epoch is `shownEpoch`. */
@@ -59,18 +55,18 @@ export function dataLines(report: GroupReport, paint: Paint, shownEpoch?: number
   );
 }
 
-/** The lines for the short status: how much a failover may lose, and only the points that need attention. */
-export function shortDataLines(report: GroupReport, paint: Paint): string[] {
+/** The points that need attention, apart from a rejoin that waits, and the silence of a site that is down. */
+export function dataProblems(report: GroupReport): DataPoint[] {
   const [promise, ...points] = dataPoints(report);
-  if (report.data === undefined || promise === undefined) return [];
-  const rest = points.flatMap(({ site, tone, text, notes }) => {
-    if (tone === "fine") return notes.map((note) => `${site}: ${note}`);
-    // The failing checks have said that the site is silent.
-    return tone === "unknown" && isDown(report, site) ? [] : [text, ...notes];
-  });
+  const isObserved = report.group.observed !== undefined;
+  const isWaiting = (site?: string): boolean =>
+    report.data?.sites.some((one) => one.site === site && one.facts?.diverged?.isWaiting) === true;
   return [
-    `data: ${promise.tone === "fine" ? formatAllowedLoss(report.data.lossBytes) : paint.yellow(promise.text)}`,
-    ...rest.map((line) => paint.yellow(`  ${line}`)),
+    ...(promise?.tone === "care" ? [promise] : []),
+    ...points.filter(({ site, tone, notes }) => {
+      if (tone === "unknown") return !isObserved && !isDown(report, site);
+      return !isWaiting(site) && (tone === "care" || notes.length > 0);
+    }),
   ];
 }
 
@@ -79,24 +75,14 @@ export function currentFacts({ staleAfterMs }: DataReport, { facts, ageMs }: Sit
   return ageMs !== null && ageMs <= staleAfterMs ? facts : null;
 }
 
-/** The report without the sentences that `dataPoints` shows in a clearer form. */
-export function withoutDataReasons(report: GroupReport): GroupReport {
-  const { data, readiness, standing } = report;
+/** The report without the verdicts that `dataPoints` shows in a clearer form. */
+export function withoutDataVerdicts(report: GroupReport): GroupReport {
+  const { data } = report;
   if (data === undefined || data.source === null) return report;
-  const shown = data.sites.filter((one) => currentFacts(data, one) !== null);
   // A verdict on a silent database repeats its last report, which may say that it is writable.
   const judged = data.sites.filter(
-    (one) => shown.includes(one) || isReplaced(data, one) || isDown(report, one.site),
+    (one) => currentFacts(data, one) !== null || isReplaced(data, one) || isDown(report, one.site),
   );
-  const answers = judged.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
-  const brief = <T extends { readonly message: string }>(one: T): T => ({
-    ...one,
-    message: answers.reduce(withoutQuoted, one.message),
-  });
-  const isShown = ({ code, message }: Obstacle): boolean =>
-    shown.some(({ facts, rejoinFailure }) =>
-      code === REJOIN_WAITS ? facts?.diverged?.isWaiting : rejoinFailure && isRejoinFailure(message),
-    );
   // A verdict on which witnesses disagree adds information, so it is kept.
   const isRepeat = (one: TargetVerdict): boolean =>
     judged.some(({ site }) => fitnessAt(report, site) === one) &&
@@ -104,13 +90,7 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
     (one.up.length === 0 || one.down.length === 0);
   return {
     ...report,
-    standing: brief(standing),
     sites: report.sites.map((site) => ({ ...site, targets: site.targets.filter((one) => !isRepeat(one)) })),
-    readiness: {
-      ...readiness,
-      obstacles: readiness.obstacles.map(brief),
-      warnings: readiness.warnings.filter((one) => !isShown(one)),
-    },
   };
 }
 
@@ -143,6 +123,7 @@ function promiseOf(
     : {
         tone: "care",
         text: `NOT SYNCHRONOUS now: only ${source} has the newest writes, so no other site may take over`,
+        isOfLink: true,
       };
 }
 
@@ -151,7 +132,12 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
   if (facts === null) return { tone: "unknown", text: `${site}: no report on its database`, notes: [] };
   if (currentFacts(data, one) === null) {
     const last = isReplaced(data, one) ? "it is no longer the primary" : `its last role was ${facts.role}`;
-    return { tone: "unknown", text: `${site}: no report for ${span(ageMs ?? 0)}; ${last}`, notes: [] };
+    return {
+      tone: "unknown",
+      text: `${site}: no report for ${span(ageMs ?? 0)}; ${last}`,
+      notes: [],
+      isOfLink: true,
+    };
   }
   const { role, problem, progress, diverged } = facts;
   if (diverged?.isWaiting === true)
@@ -170,6 +156,9 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
     tone: isFine ? "fine" : "care",
     text: `${site}: ${text}`,
     notes,
+    ...(rejoinFailure !== undefined && { hasFailedRejoin: true }),
+    ...(facts.disk?.hasFailed && { hasDiskFault: true }),
+    ...(role === "standby" && problem === undefined && facts.following === undefined && { isOfLink: true }),
   });
   if (progress !== undefined) return point(false, `rejoining, ${progress}`);
   if (role === "primary" && problem !== undefined) return point(false, `primary, but ${problem}`);

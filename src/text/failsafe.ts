@@ -1,7 +1,7 @@
 /** The state of the failsafe as text. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { FailsafeStatus } from "../core/model/agents/failsafe-status.js";
-import { isLed, notServedOf, unservedLines } from "./service.js";
+import { isLed } from "./service.js";
 import type { Paint } from "./terminal.js";
 
 /** Above this number, the groups that serve on the failsafe are counted instead of named. */
@@ -30,22 +30,5 @@ export function failsafeLines({ failsafe }: GroupReport, status: StatusReport, p
 export function formatInUse(failsafes: readonly (FailsafeStatus | undefined)[]): string | null {
   const messages = failsafes.flatMap((one) => (one?.state === "in_use" ? [one.message] : []));
   if (messages.length === 0) return null;
-  return messages.length > NAMED_MAX
-    ? `${messages.length} groups are served on the failsafe`
-    : messages.join("; ");
-}
-
-/** The line with which `status` warns that its state is not current; null: it is. */
-export function leaderlessLine(status: StatusReport): string | null {
-  if (isLed(status)) return null;
-  if (status.raft.outdated !== undefined) return `OUT OF DATE: ${status.raft.outdated}`;
-  const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
-  return `NO LEADER; ${inUse === null ? "" : `${inUse}; `}no failover is possible`;
-}
-
-/** An outage comes first. A mere suspicion follows the missing leader, which explains why nothing is certain. */
-export function alarmLines(status: StatusReport): string[] {
-  const [lines, leaderless] = [unservedLines(status), leaderlessLine(status)];
-  const hasOutage = lines.length > 0 && status.groups.some((one) => notServedOf(one) !== null);
-  return leaderless === null ? lines : lines.toSpliced(hasOutage ? 1 : 0, 0, leaderless);
+  return messages.length > NAMED_MAX ? `${messages.length} groups keep being served` : messages.join("; ");
 }

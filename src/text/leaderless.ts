@@ -2,10 +2,11 @@
  * What a witness without a leader tells people. Its replicated state is old; only its own probes and what agents tell
  * it are current. It cannot tell a lost majority from its own isolation, so asking the others comes first. Pure.
  */
+
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
-import { withoutOdds } from "../core/model/status/legacy-text.js";
-import { leaderlessLine } from "./failsafe.js";
+import { leaderProblem } from "./problems/cluster.js";
+import { describeProblem } from "./problems/wording.js";
 import { isElection, unservedOf } from "./service.js";
 import { type Cell, columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
@@ -17,9 +18,6 @@ export interface NextStep {
   readonly text: string;
   readonly commands: readonly string[];
 }
-
-/** For commands that know too little to give the steps themselves. */
-export const SEE_STATUS = "For what to do without a leader: pointsman status";
 
 /** "w-b last heard from a leader 12 s ago". */
 export function lastHeard({ witness, leaderContactAgeMs }: StatusReport): string {
@@ -40,22 +38,32 @@ export function nextSteps(status: StatusReport): NextStep[] {
   const others = voters.filter(({ witness }) => witness !== status.witness);
   if (status.raft.outdated !== undefined) {
     const leader = others.find(({ witness }) => witness === status.raft.leader);
-    const text = "Ask another witness (without a login, use sudo on its machine)";
+    const text = "Ask another witness, from here or with `sudo pointsman status` on its machine";
     return [{ text, commands: (leader === undefined ? others : [leader]).map(statusCommand) }];
   }
   if (isElection(status))
     return [{ text: "Wait a few seconds: this may be an ordinary election", commands: [] }];
+  const { unheard = [] } = status;
+  const heard = unheard.length === 0 ? [] : others.filter(({ witness }) => !unheard.includes(witness));
+  if (2 * (heard.length + 1) > voters.length && heard.length > 0)
+    return [
+      {
+        text: "Ask a witness that answers, from here or with `sudo pointsman status` on its machine",
+        commands: heard.map(statusCommand),
+      },
+      { text: `Start ${listed(unheard)}, or repair the link from ${status.witness}`, commands: [] },
+    ];
   const needed =
     voters.length === 0 ? "most of them" : `${Math.floor(voters.length / 2) + 1} of ${voters.length}`;
   const isOnFailsafe = status.groups.some(({ failsafe }) => failsafe?.state === "in_use");
   const caution = isOnFailsafe ? ". Do not stop an agent meanwhile" : "";
   return [
     {
-      text: `Ask the other witnesses, in case only ${status.witness} is cut off (without a login, use sudo on their machines)`,
+      text: `Ask the other witnesses, in case only ${status.witness} is cut off; from here, or with \`sudo pointsman status\` on their machines`,
       commands: others.map(statusCommand),
     },
     {
-      text: `Start the witnesses that are down, or repair the network: ${needed} must reach each other${caution}`,
+      text: `Start the witnesses that are down (\`systemctl start pointsman@NAME\`), or repair the network: ${needed} must reach each other${caution}`,
       commands: [],
     },
     takeoverStep(status) ?? {
@@ -117,7 +125,7 @@ export function renderOutdated(report: StatusReport, paint: Paint): string {
   const status = printable(report);
   const faults = whyNotReady(status).filter(([code]) => code === "recovering" || code === "disk_stalled");
   return [
-    paint.red(leaderlessLine(status) ?? ""),
+    paint.red(describeProblem(leaderProblem(status))),
     ...faults.map(([, message]) => paint.yellow(`! ${message}`)),
     "",
     ...renderNextSteps(status, paint),
@@ -135,7 +143,7 @@ export function renderOwnProbes(
     const { opinion = "unknown", text = "not reported" } = ownProbes?.find((one) => one.site === site) ?? {};
     if (opinion === "up") return { text: "up", paint: paint.green };
     return opinion === "down"
-      ? { text: `DOWN: ${withoutOdds(text)}`, paint: paint.red }
+      ? { text: `DOWN: ${text}`, paint: paint.red }
       : { text: `${opinion}: ${text}`, paint: paint.yellow };
   };
   return columns([

@@ -2,7 +2,7 @@
  * The witness × target matrix of one group, with the evidence below each target that some witness does not see as up.
  *
  * A cell shows the effective opinion, not the last reported one: that of a stale or abstaining witness counts as
- * unknown, so the cell says `stale` or `abstains`.
+ * unknown, so the cell says `silent` or `paused`.
  */
 import type { GroupReport } from "../core/model/admin.js";
 import {
@@ -13,7 +13,6 @@ import {
 } from "../core/model/observation.js";
 import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
-import { causeOfFailure } from "../core/model/status/legacy-text.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
 import { span } from "./words.js";
@@ -56,44 +55,12 @@ export function renderMatrix(
   return columns(rows).flatMap((line, at) => [line, ...(below.get(at) ?? [])]);
 }
 
-function roleOf({ isNew, required, forPromotion, atPrimary, weight }: TargetVerdict): string {
+export function roleOf({ isNew, required, forPromotion, atPrimary, weight }: TargetVerdict): string {
   if (isNew) return " (new, and has not passed yet)";
   if (required) return "";
   if (forPromotion) return " (for promotion)";
   if (atPrimary) return " (does not count now)";
   return weight === undefined ? " (not required)" : ` (weight ${weight})`;
-}
-
-/** The matrix in short: only the checks that fail for some witness. Those of a site that fail alike share a line. */
-export function failingChecks(
-  { sites }: GroupReport,
-  witnesses: readonly WitnessRecord[],
-  nowMs: number,
-): string[] {
-  const lines = new Map<string, { readonly names: readonly string[]; readonly text: string }>();
-  for (const { site, targets } of sites)
-    for (const target of targets.filter(({ isIdle }) => !isIdle)) {
-      const seen = failuresOf(witnesses, target.target);
-      if (seen.length === 0 && target.verdict === "up") continue;
-      const causes = new Map<string, string[]>();
-      for (const { witness, evidence } of seen) {
-        // Witnesses count their probes differently.
-        const cause = causeOfFailure(evidence.text);
-        causes.set(cause, [...(causes.get(cause) ?? []), witness]);
-      }
-      const why = [...causes].map(([cause, who]) => `${cause} (${who.join(", ")})`).join("; ");
-      const state =
-        { up: "up for a majority, but failing", down: "DOWN", unknown: "not known to be up or down" }[
-          target.verdict
-        ] ?? target.verdict;
-      const loggedMs = nowMs - Math.max(...seen.map(({ sinceMs }) => sinceMs));
-      const since =
-        seen.length === 0 ? "" : ` for ${span(Math.max(loggedMs, target.failingForMs ?? 0))}: ${why}`;
-      const key = `${site} ${state} ${why}`;
-      const { names = [], text = `at ${site}: ${state}${since}` } = lines.get(key) ?? {};
-      lines.set(key, { names: [...names, shortTarget(target.target) + roleOf(target)], text });
-    }
-  return [...lines.values()].map(({ names, text }) => `${names.join(", ")} ${text}`);
 }
 
 function siteCell(site: SiteVerdict, isPrimary: boolean, nowMs: number, paint: Paint): Cell {
@@ -117,8 +84,8 @@ function opinionCell(opinion: string, loud: boolean, paint: Paint): Cell {
 }
 
 function witnessCell(record: WitnessRecord, target: string, paint: Paint): Cell {
-  if (record.stale) return { text: "stale", paint: paint.yellow };
-  if (record.abstaining) return { text: "abstains", paint: paint.yellow };
+  if (record.stale) return { text: "silent", paint: paint.yellow };
+  if (record.abstaining) return { text: "paused", paint: paint.yellow };
   const observation = record.observations[target];
   return observation === undefined
     ? { text: "-", paint: paint.dim }
@@ -138,7 +105,7 @@ function evidenceBelow(witnesses: readonly WitnessRecord[], target: string, nowM
   );
 }
 
-function failuresOf(
+export function failuresOf(
   witnesses: readonly WitnessRecord[],
   target: string,
 ): (WitnessRecord["observations"][string] & { readonly witness: string })[] {
@@ -152,6 +119,8 @@ function failuresOf(
 /** An observation's evidence in one line. */
 export function evidenceText(evidence: Evidence): string {
   const parts = [evidence.text];
+  if (evidence.count > 1) parts.push(`${evidence.count} in a row`);
+  if (evidence.falseAlarm !== null) parts.push("too many to be packet loss");
   if (evidence.loss !== null && evidence.loss >= 0.01)
     parts.push(`path loses ${Math.round(evidence.loss * 100)} %`);
   return parts.join(", ");

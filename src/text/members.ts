@@ -2,7 +2,7 @@
 import type { MemberProgress, MemberReport, MembersReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
 import { isCaughtUp } from "../core/state-machine/validate-members.js";
-import { SEE_STATUS } from "./leaderless.js";
+import { SEE_STATUS } from "./service.js";
 import { type Cell, columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
 import { listed, plural, span } from "./words.js";

@@ -1,5 +1,5 @@
 /** Describes a group in mode `observe`, in the same words wherever it is shown. Pure. */
-import type { AgentHeard, GroupReport, StatusReport } from "../core/model/admin.js";
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { agentTarget } from "../core/model/agents/lease.js";
 import { isAwaitedCopy, isUnbuilt } from "../core/model/database/unbuilt-standby.js";
 import type { TargetVerdict } from "../core/model/observation.js";
@@ -26,7 +26,7 @@ export function observedOf(report: GroupReport): Observed | null {
   return site === null ? null : describeObserved(report, site);
 }
 
-export function describeObserved(report: GroupReport, site: string): Observed {
+function describeObserved(report: GroupReport, site: string): Observed {
   const { group, sites, standing, readiness, clients } = report;
   const known = group.observed?.site ?? null;
   const isDown = sites.some((one) => one.site === site && one.verdict === "down");
@@ -52,14 +52,6 @@ export function describeObserved(report: GroupReport, site: string): Observed {
         ? (missing?.message ?? unable)
         : `would fail over to ${to} ${formatExpected(outage)}`;
   return { site, isDown, serving, outlook };
-}
-
-/** The agents whose gates block the traffic of this observed group, by their last reports. */
-export function blockingAgents({ group, fence }: GroupReport, { agents }: StatusReport): string[] {
-  if (fence !== "agent") return [];
-  const blocks = (one: AgentHeard["groups"][number]): boolean =>
-    one.group === group.id && one.serving === null && one.ungated !== true;
-  return agents.filter(({ groups }) => groups.some(blocks)).map(({ agent }) => agent);
 }
 
 /** Whether the target is an agent that does not run yet. In an observed group that is a setup step, not a fault. */

@@ -2,7 +2,7 @@
 
 import type { GroupReport } from "../core/model/admin.js";
 import type { Plan } from "../core/model/state.js";
-import { describeOutage, type MoveOutage } from "../core/model/status/move-outage.js";
+import { describeOutage, figuresOf, type MoveOutage } from "../core/model/status/move-outage.js";
 import { briefLoss } from "./data.js";
 import { named } from "./words.js";
 
@@ -37,7 +37,8 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   const verb = VERBS[plan.kind];
   const isUp = report.sites.some(({ site, verdict }) => site === plan.to && verdict === "up");
   if (verb === undefined || !isUp || plan.from === plan.to) return null;
-  const brief = briefLoss(plan.loss);
+  const isSafe = plan.kind === "failover" && plan.loss !== undefined;
+  const brief = briefLoss(plan.loss) ?? (isSafe ? "no acknowledged write was lost" : null);
   const loss = brief === null ? "" : ` (${brief})`;
   const outcome = (what: string): Outcome => ({
     group: id,
@@ -75,7 +76,9 @@ export function formatOutcomes(outcomes: readonly Outcome[]): string {
 function formatOutage(alike: readonly Outcome[]): string {
   const known = alike.flatMap(({ outage }) => outage ?? []);
   if (known.length < alike.length) return "";
-  const longest = known.reduce((found, one) => (one.upToMs > found.upToMs ? one : found));
+  const longest = known.reduce((found, one) =>
+    figuresOf(one).upToMs > figuresOf(found).upToMs ? one : found,
+  );
   return `: ${alike.length > 1 ? "each " : ""}${describeOutage(longest)}`;
 }
 

@@ -4,8 +4,8 @@
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { isNotUp } from "../core/model/observation.js";
-import { primaryOf } from "../core/model/status/diagnose.js";
-import { groupFindings, isTroubled } from "./findings.js";
+import { diagnose, primaryOf } from "../core/model/status/diagnose.js";
+import { isTroubled } from "./problems/find.js";
 import { unservedOf } from "./service.js";
 
 /** Up to this number of groups, each is shown individually. */
@@ -49,8 +49,8 @@ export function worstFirst(groups: readonly GroupReport[], status: StatusReport)
 /** The worst group has the lowest rank. */
 function rankOf(report: GroupReport, status: StatusReport): number {
   if (unservedOf(report, status) !== null) return -1;
-  const findings = groupFindings(report, status.clusterTimeMs);
-  return findings.some(({ level }) => level === "critical") ? 0 : findings.length > 0 ? 1 : 2;
+  const severity = diagnose(report, status.clusterTimeMs)[0]?.severity;
+  return severity === "critical" ? 0 : severity === "warning" ? 1 : 2;
 }
 
 /** Omits times, epochs, messages and target names, which differ between groups hit by the same cause. */

@@ -2,6 +2,7 @@
  * Which witness reaches which site, and what that usually means. A refused connection shows that the site is reachable;
  * a site is unreachable when none of its targets answers.
  */
+import { DATA_TARGET } from "../core/model/database/data.js";
 import type { SiteVerdict } from "../core/model/observation.js";
 import type { WitnessRecord } from "../core/model/state.js";
 import { columns } from "./table.js";
@@ -17,57 +18,93 @@ interface Row {
   readonly reach: ReadonlyMap<string, Reach>;
 }
 
-/** The table and its interpretation; empty unless some witness is known not to reach a site. */
+type Members = readonly { readonly witness: string; readonly site: string | null }[];
+
+/** Some witnesses do not reach a site that others reach. */
+export interface Cut {
+  readonly witnesses: readonly string[];
+  /** The sites that they miss. */
+  readonly sites: readonly string[];
+  /** Each of two sites misses the other, and nothing else. */
+  readonly isMutual: boolean;
+  /** A majority sees those sites up. */
+  readonly areUp: boolean;
+}
+
+function rowsOf(sites: readonly SiteVerdict[], witnesses: readonly WitnessRecord[], members: Members): Row[] {
+  return witnesses.map((record) => ({
+    witness: record.witness,
+    home: members.find(({ witness }) => witness === record.witness)?.site ?? null,
+    isStale: record.stale,
+    reach: new Map(sites.map((site) => [site.site, reachOf(record, site)])),
+  }));
+}
+
+/** The table, and each site that no witness elsewhere reaches; empty unless a witness is known to miss a site. */
 export function renderReach(
   sites: readonly SiteVerdict[],
   witnesses: readonly WitnessRecord[],
-  members: readonly { readonly witness: string; readonly site: string | null }[],
+  members: Members,
 ): string[] {
   const names = sites.map(({ site }) => site);
-  const rows = witnesses.map(
-    (record): Row => ({
-      witness: record.witness,
-      home: members.find(({ witness }) => witness === record.witness)?.site ?? null,
-      isStale: record.stale,
-      reach: new Map(sites.map((site) => [site.site, reachOf(record, site)])),
-    }),
-  );
+  const rows = rowsOf(sites, witnesses, members);
   if (!rows.some(({ reach }) => [...reach.values()].includes("no"))) return [];
   const table = rows.map(({ witness, home, reach }) => [
     home === null ? witness : `${witness} (at ${home})`,
     ...reach.values(),
   ]);
-  return [...columns([["", ...names.map((site) => `site ${site}`)], ...table]), ...meanings(sites, rows)];
+  return [
+    ...columns([["", ...names.map((site) => `site ${site}`)], ...table]),
+    ...sites.flatMap(({ site }) => ofSite(site, rows) ?? []),
+  ];
 }
 
 function reachOf({ stale, abstaining, observations }: WitnessRecord, { targets }: SiteVerdict): Reach {
-  const kinds = targets.map(({ target }) => observations[target]?.evidence.kind);
+  // What a witness knows of a database, it may have heard through others.
+  const direct = targets.filter(({ target }) => !target.endsWith(`/${DATA_TARGET}`));
+  const kinds = direct.map(({ target }) => observations[target]?.evidence.kind);
   if (stale || abstaining) return "unknown";
   if (kinds.includes("ok") || kinds.includes("definite")) return "yes";
   return kinds.includes("ambiguous") ? "no" : "unknown";
 }
 
-function meanings(sites: readonly SiteVerdict[], rows: readonly Row[]): string[] {
-  const found = sites.flatMap(({ site }) => ofSite(site, rows) ?? []);
-  const missing = rows.filter(({ reach }) => [...reach.values()].includes("no"));
-  const [first, second] = missing;
-  if (found.length > 0 || first === undefined) return found;
-  const missed = (row: Row): string =>
-    [...row.reach].flatMap(([site, is]) => (is === "no" ? [site] : [])).join();
+/** Null unless one cut explains all that the witnesses miss. */
+export function cutOf(
+  sites: readonly SiteVerdict[],
+  witnesses: readonly WitnessRecord[],
+  members: Members,
+): Cut | null {
+  if (sites.every(({ targets }) => targets.every(({ down }) => down.length === 0))) return null;
+  const rows = rowsOf(sites, witnesses, members);
+  if (sites.some(({ site }) => ofSite(site, rows) !== null)) return null;
+  const missed = (row: Row): string[] => [...row.reach].flatMap(([site, is]) => (is === "no" ? [site] : []));
+  const missing = rows.filter((row) => missed(row).length > 0);
   const homes = [...new Set(missing.map(({ home }) => home))];
-  const isLine =
-    homes.length === 2 && missing.every((row) => missed(row) === homes.find((home) => home !== row.home));
-  if (isLine) {
-    const areWell = sites.every(({ site, verdict }) => !homes.includes(site) || verdict === "up");
-    return [`only the link between ${homes.join(" and ")} is cut${areWell ? "; both are healthy" : ""}`];
-  }
-  if (second !== undefined) return [];
-  const isBlind = [...first.reach].every(([site, is]) => is === "no" || site === first.home);
-  return isBlind && missed(first).includes(",")
-    ? [`${first.witness} reaches no other site, and the others do: check its own network`]
-    : [
-        `only ${first.witness} does not reach site ${missed(first)}: check the route and the firewall between them`,
-      ];
+  const isMutual =
+    homes.length === 2 &&
+    missing.every((row) => missed(row).join() === homes.find((home) => home !== row.home));
+  if (!isMutual && missing.length !== 1) return null;
+  const cutSites = sites.filter(({ site }) => missing.some((row) => missed(row).includes(site)));
+  return {
+    witnesses: missing.map(({ witness }) => witness),
+    sites: cutSites.map(({ site }) => site),
+    isMutual,
+    areUp: cutSites.every(({ verdict }) => verdict === "up"),
+  };
+}
+
+export function describeCut({ witnesses, sites, isMutual, areUp }: Cut): { line: string; remedy: string } {
+  const [who, where] = [listed(witnesses), listed(sites)];
+  if (isMutual)
+    return {
+      line: `the link between sites ${where} is cut${areUp ? "; both are healthy, so nothing moves" : ""}`,
+      remedy: "Repair the network between them",
+    };
+  const line = `only ${who} does not reach ${sites.length === 1 ? "site" : "sites"} ${where}`;
+  return {
+    line,
+    remedy: sites.length === 1 ? "Check the route and the firewall between them" : "Check its own network",
+  };
 }
 
 /** The diagnosis if no witness elsewhere reaches the site; null if one does, or none can tell. */

@@ -1,16 +1,13 @@
-/**
- * Audit records and watch messages as lines: time, log position, group, epoch, kind and message, with details below.
- */
+/** Audit records and watch messages as lines. */
 
 import { isNote } from "../core/model/record.js";
 import type { AuditRecord } from "../core/model/state.js";
-import { reworded } from "../core/model/status/legacy-text.js";
 import type { WatchMessage } from "../protocol/admin/wire.js";
 import { columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
 import { instant } from "./words.js";
 
-/** A table of records, oldest first; with `details` the evidence and output of each below it. */
+/** A table of records, oldest first; with `details` also their positions, epochs, evidence and output. */
 export function renderRecords(
   records: readonly AuditRecord[],
   options: { readonly details: boolean; readonly paint: Paint },
@@ -19,18 +16,15 @@ export function renderRecords(
   const lines = columns(
     clean.map((record) => [
       { text: instant(record.wallMs), paint: options.paint.dim },
-      { text: `#${record.index}.${record.seq}`, paint: options.paint.dim },
+      ...(options.details ? [{ text: `#${record.index}.${record.seq}`, paint: options.paint.dim }] : []),
       record.group ?? "-",
-      record.epoch === null ? "-" : `e${record.epoch}`,
+      ...(options.details ? [record.epoch === null ? "-" : `e${record.epoch}`] : []),
       { text: record.kind, paint: kindPaint(record, options.paint) },
-      reworded(record.message),
+      record.message,
     ]),
   );
   if (!options.details) return lines;
-  return lines.flatMap((line, at) => [
-    line,
-    ...(clean[at]?.detail ?? []).map((text) => `    ${reworded(text)}`),
-  ]);
+  return lines.flatMap((line, at) => [line, ...(clean[at]?.detail ?? []).map((text) => `    ${text}`)]);
 }
 
 /** One line (and details) for a message of a watch; null for `started`, which has its own remark. */
@@ -50,7 +44,7 @@ export function renderWatchMessage(
     case "role":
       return aside(
         "role",
-        `this witness is ${clean.role} in term ${clean.term}; leader: ${clean.leader ?? "not known"}`,
+        `this witness is ${clean.role}${options.details ? ` in term ${clean.term}` : ""}; leader: ${clean.leader ?? "not known"}`,
       );
     case "routed":
       return aside("routed", `the names of ${clean.group} point to ${clean.site}`);

@@ -1,6 +1,5 @@
 /** Whether a group's clients are served, in words that claim no more than the answering witness knows. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { withoutOdds } from "../core/model/status/legacy-text.js";
 import { named, span } from "./words.js";
 
 /** A cluster that has had no leader for less than this is assumed to be electing one. Unit: ms. */
@@ -8,6 +7,9 @@ const ELECTION_MS = 10_000;
 
 /** The second is a guess, by a witness that has no leader and no evidence. */
 const VERDICTS = ["NOT SERVED", "probably not served"] as const;
+
+/** For commands that know too little to give the steps themselves. */
+export const SEE_STATUS = "For what to do without a leader: pointsman status";
 
 export interface Unserved {
   readonly group: string;
@@ -44,7 +46,7 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
   // A witness that reaches no site at all is more likely cut off itself.
   const reachesAny = status.groups.some((one) => one.ownProbes?.some(({ opinion }) => opinion === "up"));
   return probe?.opinion === "down" && reachesAny
-    ? suspected(`${status.witness} sees its last primary, ${probe.site}, down (${withoutOdds(probe.text)})`)
+    ? suspected(`${status.witness} sees its last primary, ${probe.site}, down (${probe.text})`)
     : null;
 }
 

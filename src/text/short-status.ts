@@ -1,46 +1,31 @@
 /**
- * `pointsman status` without `--verbose`: two or three lines for a healthy group, and each problem once, with its
- * evidence and its remedy. Only repetitions and parts known to be healthy are left out. Pure.
+ * `pointsman status` without `--verbose`: two or three lines for a healthy group, and each problem that no other
+ * explains, with its remedy. Pure.
  */
+
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { agentTarget } from "../core/model/agents/lease.js";
-import { isUnbuilt } from "../core/model/database/unbuilt-standby.js";
-import type { SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import { primaryOf } from "../core/model/status/diagnose.js";
-import {
-  breakdownIn,
-  reworded,
-  withoutEpochs,
-  withoutEvidence,
-  withoutHold,
-  withoutHoldReason,
-  withoutPrimaryDown,
-} from "../core/model/status/legacy-text.js";
-import type { Obstacle } from "../core/model/status/readiness.js";
-import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
+import { dataPoints, formatAllowedLoss } from "./data.js";
 import { failsafeLines } from "./failsafe.js";
-import { isTroubled } from "./findings.js";
-import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
-import { failingChecks, shortTarget } from "./matrix.js";
-import {
-  blockingAgents,
-  isAwaitedAgent,
-  nextSetupStep,
-  type Observed,
-  observedOf,
-  WITNESSES_MIN,
-} from "./observing.js";
-import { outcomeOf, sharedStandby } from "./outcome.js";
+import { lastLed, renderNextSteps } from "./leaderless.js";
+import { nextSetupStep, observedOf, WITNESSES_MIN } from "./observing.js";
 import { FEW_GROUPS, worstFirst } from "./overview.js";
-import { renderPlan, stepTrouble } from "./plan.js";
-import { formatExpected, formatObstacle, renderReadiness } from "./readiness.js";
+import { isTroubled, problemsOf } from "./problems/find.js";
+import { isFault, isRoot, type Problem } from "./problems/problem.js";
+import { describeProblem, remedyOf } from "./problems/wording.js";
+import { formatExpected } from "./readiness.js";
 import { isLed, isServed } from "./service.js";
-import { clientLines, formatPrimary, groupFields, noGroupLines, overviewLines, pastLines } from "./status.js";
-import { countLines, headlineOutcomes, headlines, primaryLines } from "./summary.js";
+import {
+  formatPrimary,
+  groupFields,
+  IN_HEADLINES,
+  noGroupLines,
+  overviewLines,
+  pastLines,
+} from "./status.js";
+import { countLines, headlines, primaryLines, saidToLackStandby } from "./summary.js";
 import { indent } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
-import { tlsLines } from "./tls.js";
-import { clusterWarnings, groupWarnings, unstatedFenceLines } from "./warnings.js";
 import { plural, span } from "./words.js";
 
 /** Cautions are permanent, so each gets at most one line. */
@@ -52,23 +37,29 @@ const CAUTIONS: Readonly<Record<string, string>> = {
   agent_in_witness: "stopping a witness also stops the agent that runs inside it",
 };
 
-/** The obstacles and warnings on the screen so far, with the group that they are listed for. */
-type Said = Map<string, GroupReport>;
+/** By the facts of a problem that groups can share: the group for which it is on the screen. */
+type Said = Map<string, string>;
+const NO_STANDBY = "no standby";
 
 /** `report` may have its groups in brief; `full` then has the details of the groups that `overviewOf` shows. */
 export function renderShortStatus(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
-  const isStandbyShown = sharedStandby(headlineOutcomes(status)) !== null;
-  const said: Said = new Map();
-  const render = (one: GroupReport): string[] => groupLines(one, details, paint, isStandbyShown, said);
+  const problems = problemsOf(details);
+  const byGroup = new Map<string | undefined, Problem[]>();
+  for (const one of problems)
+    byGroup.set(one.report?.group.id, [...(byGroup.get(one.report?.group.id) ?? []), one]);
+  const said: Said = new Map(saidToLackStandby(status).map((id) => [`${NO_STANDBY} ${id}`, id]));
+  const render = (one: GroupReport): string[] =>
+    groupLines(one, byGroup.get(one.group.id) ?? [], details, paint, said);
+  const cluster = clusterLines(byGroup.get(undefined) ?? [], status, paint);
   const lines = [
     ...headlines(status, paint),
     ...countLines(status),
     ...(status.groups.length > FEW_GROUPS ? primaryLines(status) : []),
     ...(isLed(status) ? [] : ["", ...renderNextSteps(status, paint), ""]),
     ...(status.selection?.brief
-      ? [...clusterLines(status, paint), ...overviewLines(status, details, paint, render)]
-      : [...worstFirst(status.groups, status).flatMap(render), ...clusterLines(status, paint)]),
+      ? [...cluster, ...overviewLines(status, details, paint, render)]
+      : [...worstFirst(status.groups, status).flatMap(render), ...cluster]),
     ...noGroupLines(status),
   ];
   const troubled = worstFirst(status.groups.filter(isTroubled), status)[0]?.group.id;
@@ -76,246 +67,143 @@ export function renderShortStatus(report: StatusReport, full: StatusReport, pain
   if (next !== null) lines.push(`Next: ${next}`);
   else if (troubled !== undefined && isLed(status) && !status.selection?.brief)
     lines.push(paint.dim(`To see more: pointsman explain ${troubled}, or pointsman status --verbose`));
-  return withoutEpochs(reworded(lines.join("\n")));
+  return lines.join("\n");
 }
 
-function clusterLines(status: StatusReport, paint: Paint): string[] {
-  const { raft, witnesses, members, tls } = status;
-  const silent = witnesses.filter(({ stale }) => stale && isLed(status));
-  const isHeard = ({ witness }: { readonly witness: string }): boolean =>
-    !silent.some((one) => one.witness === witness);
-  const replace = tls?.mode === "require" ? "invite witness --replace" : "members replace";
-  const warnings = [
-    ...silent.map(
-      ({ witness, sinceMs }) =>
-        `witness ${witness} has been silent for ${span(status.clusterTimeMs - sinceMs)}. Start it, or check its network. If it is lost for good: pointsman ${replace} ${witness}`,
-    ),
-    ...clusterWarnings({
-      ...status,
-      witnesses: witnesses.map((one) => (one.stale ? { ...one, stale: false, abstaining: false } : one)),
-      raft: { ...raft, peers: raft.peers.filter(isHeard) },
-    }),
-  ];
-  const voters = members.filter(({ member }) => member.role === "voter").length;
+function clusterLines(problems: readonly Problem[], status: StatusReport, paint: Paint): string[] {
+  const voters = status.members.filter(({ member }) => member.role === "voter").length;
   const fields = [
     `cluster ${paint.bold(status.cluster)}`,
     ...(voters === 0 ? [] : [plural(voters, "witness", "witnesses")]),
-    ...(isLed(status) ? [`leader ${raft.leader}`] : []),
+    ...(isLed(status) ? [`leader ${status.raft.leader}`] : []),
   ];
-  return [
-    fields.join("   "),
-    ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
-    ...(tls?.mode === "off" ? tlsLines(tls, paint) : []),
-    ...unstatedFenceLines(status).map((line) => paint.yellow(`! ${line}`)),
-  ];
+  const shown = problems.filter((one) => isRoot(one) && !IN_HEADLINES.includes(one.code));
+  return [fields.join("   "), ...shown.map((one) => problemLine(one, status, paint))];
 }
 
-/** `isStandbyShown`: the headline says that the groups that have moved have no standby. */
+export function problemLine(
+  one: Problem,
+  { clusterTimeMs }: Pick<StatusReport, "clusterTimeMs">,
+  paint: Paint,
+): string {
+  const text = describeProblem(one, clusterTimeMs);
+  const colour = one.severity === "critical" ? paint.red : paint.yellow;
+  if (one.code === "switch_reason") return text;
+  // These begin with a label of their own.
+  return colour(["not_ready", "warning", "not_known_served"].includes(one.code) ? text : `! ${text}`);
+}
+
 function groupLines(
-  whole: GroupReport,
+  report: GroupReport,
+  problems: readonly Problem[],
   status: StatusReport,
   paint: Paint,
-  isStandbyShown: boolean,
   said: Said,
 ): string[] {
-  const report = withoutDataReasons(whole);
-  const { group, sites, failsafe, readiness } = report;
+  const { group, sites, clients } = report;
   const hasLeader = isLed(status);
-  const observed = observedOf(report);
   const isDown =
     hasLeader && sites.some(({ site, verdict }) => site === primaryOf(report) && verdict === "down");
-  const isCalm = hasLeader && isServed(report);
+  const length = clients?.forMs == null ? "" : ` for at least ${span(clients.forMs)}`;
   const head = [
     `GROUP ${paint.bold(group.id)}`,
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}${isDown ? paint.red(" is DOWN") : ""}`,
     ...groupFields(report, paint),
-    ...(isCalm ? ["clients served"] : []),
+    ...(isServed(report) ? ["clients served"] : []),
+    ...(clients?.expected === "ttl" ? ["DNS caches may still lead clients to the old site"] : []),
+    ...(problems.some((one) => one.code === "not_known_served" && !isRoot(one)) && clients?.expected !== "ttl"
+      ? ["clients perhaps not served"]
+      : []),
+    ...(clients?.state === "not_served" ? [paint.red(`clients NOT SERVED${length}`)] : []),
   ].join("   ");
-  const clients = isCalm ? [] : clientLines(report, paint);
-  if (hasLeader && observed !== null)
+  if (!hasLeader) return [head, ...indent(leaderlessLines(report, status, paint), 2)];
+  const shown = problems.filter((one) => isRoot(one) && !isSaidElsewhere(one, status));
+  // What keeps the group from failing over is said with its cause, unless an obstacle has a line of its own.
+  const obstacles = problems.filter(({ code }) => code === "not_ready");
+  const blocker = observedOf(report) !== null || obstacles.some(isRoot) ? undefined : obstacles[0]?.causedBy;
+  const needsRepair = blocker !== undefined && remedyOf(blocker, status.clusterTimeMs) !== null;
+  const label = report.readiness.state === "pending" && !needsRepair ? "not ready yet" : "NOT READY";
+  const lines = shown.flatMap((one) => {
+    const key = sharedKey(one);
+    const earlier = key === null ? undefined : said.get(key);
+    if (key !== null && earlier === undefined) said.set(key, group.id);
     return [
-      head,
-      ...indent([...clients, ...observedLines(withShortReasons(whole), observed, status, paint)], 2),
+      earlier === undefined ? problemLine(one, status, paint) : paint.yellow(`! the same as for ${earlier}`),
+      ...(one === blocker && !said.has(`${NO_STANDBY} ${group.id}`)
+        ? [
+            paint.yellow(
+              `${label}: ${group.id} cannot fail over until that is ${needsRepair ? "put right" : "over"}`,
+            ),
+          ]
+        : []),
     ];
-  const isFailsafeShown = hasLeader
-    ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
-      readiness.warnings.some(({ code }) => code === "failsafe_unavailable")
-    : failsafe?.state === "in_use";
-  const lines = [
-    ...clients,
-    ...(hasLeader
-      ? [
-          ...policyLines(withShortReasons(report), status, paint),
-          ...readinessLines(withShortReasons(report), status, paint, isStandbyShown, said),
-          ...checkLines(report, status, (one) => isShownAbove(one, report, said)).map(paint.yellow),
-        ]
-      : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
-    ...(isFailsafeShown ? [] : failsafeLines(report, status, paint)),
-    ...(hasLeader ? shortDataLines(whole, paint) : dataLines(whole, paint)),
-  ];
-  return [head, ...indent(lines, 2)];
-}
-
-/** The failing checks, except those that are `isKnown`, and those of a standby that has yet to be built. */
-function checkLines(
-  report: GroupReport,
-  { witnesses, clusterTimeMs }: StatusReport,
-  isKnown: (target: TargetVerdict) => boolean,
-): string[] {
-  const sites = report.sites.map((at) => ({
-    ...at,
-    targets: at.targets.filter(
-      (one) => !isKnown(one) && !(one.verdict === "down" && isUnbuilt(report, at.site) && !isAgent(one)),
-    ),
-  }));
-  return failingChecks({ ...report, sites }, witnesses, clusterTimeMs);
-}
-
-function isAgent({ target }: TargetVerdict): boolean {
-  return target.includes(`/${agentTarget("")}`);
-}
-
-/** The sites at which none of the group's checks and agents answers. */
-function lostSites({ sites }: GroupReport): SiteVerdict[] {
-  const isSilent = (one: TargetVerdict): boolean => one.verdict === "down" && one.answer === undefined;
-  return sites.filter(({ targets }) => {
-    const needed = targets.filter(({ required }) => required);
-    return needed.some(isAgent) && needed.every(isSilent);
   });
-}
-
-/** Whether a group above has shown that this agent is silent, or that the check's whole site is lost. */
-function isShownAbove(target: TargetVerdict, report: GroupReport, said: Said): boolean {
-  const isSame = (one: TargetVerdict): boolean =>
-    isAgent(one) &&
-    one.verdict === "down" &&
-    one.answer === undefined &&
-    shortTarget(one.target) === shortTarget(target.target);
-  const above = [...said.values()].filter((one) => one.group.id !== report.group.id);
-  const lost = lostSites(report).find(({ targets }) => targets.includes(target))?.site;
-  if (above.flatMap(lostSites).some(({ site }) => site === lost)) return true;
-  return isSame(target) && above.some(({ sites }) => sites.some(({ targets }) => targets.some(isSame)));
-}
-
-function observedLines(
-  report: GroupReport,
-  { outlook }: Observed,
-  status: StatusReport,
-  paint: Paint,
-): string[] {
-  const { standing, readiness } = report;
-  const { members, clusterTimeMs } = status;
-  // `nextSetupStep` asks for the missing witnesses and agents.
-  const shown = ["observing", "agents_missing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
-  const obstacles = readiness.obstacles.filter(({ code }) => !shown.includes(code));
-  const isShown =
-    standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
-  const problems = [
-    ...groupWarnings(report, clusterTimeMs),
-    ...(standing.noteworthy && !isShown ? [standing.message] : []),
-    ...obstacles.map((one) => formatObstacle({ ...one, message: withoutPrimaryDown(one.message) })),
-    ...dataPoints(report).flatMap(({ tone, text }) => (tone === "care" ? `database at ${text}` : [])),
-  ];
-  const blocking = blockingAgents(report, status).map(
-    (agent) =>
-      `! agent ${agent} BLOCKS the traffic at its host. Check that it reaches the leader, and read its log`,
-  );
+  const observed = observedOf(report);
+  if (observed === null) return [head, ...indent(withReadiness([...new Set(lines)], report, problems), 2)];
+  const blocks = problems.some(({ code }) => code === "agent_blocks");
   return [
-    `${blocking.length === 0 ? "changes nothing" : "only observes"}; ${outlook}`,
-    ...blocking.map(paint.red),
-    ...problems.map((text) => paint.yellow(`! ${text}`)),
-    ...checkLines(report, status, isAwaitedAgent).map(paint.yellow),
+    head,
+    ...indent([`${blocks ? "only observes" : "changes nothing"}; ${observed.outlook}`, ...new Set(lines)], 2),
   ];
 }
 
-/** Shortens the witness's sentences, because the group's first line and `failingChecks` show the evidence. */
-function withShortReasons(report: GroupReport): GroupReport {
-  const { group, standing, readiness } = report;
-  const short = <T extends { readonly message: string }>(one: T): T => ({
-    ...one,
-    message: withoutEvidence(withoutHoldReason(group, one.message)),
-  });
-  return {
-    ...report,
-    group: { ...group, plan: group.plan && { ...group.plan, reason: withoutEvidence(group.plan.reason) } },
-    standing: short(standing),
-    readiness: { ...readiness, obstacles: readiness.obstacles.map(short) },
-  };
+/** The headline has the first group's outage. An observed group's first lines and next step say what it lacks. */
+function isSaidElsewhere(one: Problem, { groups, members }: StatusReport): boolean {
+  if (one.code === "not_served")
+    return groups.find(({ clients }) => clients?.state === "not_served") === one.report;
+  if (one.code === "not_known_served") return one.report?.clients?.expected === "ttl";
+  if (one.report === null || observedOf(one.report) === null) return false;
+  if (one.code === "primary_down" || one.code === "no_standby") return true;
+  const steps = ["agents_missing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
+  return one.code === "not_ready" && steps.includes(one.facts.code);
 }
 
-/** The lines about the group's current action or wait, unless the group is at rest. */
-function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport, paint: Paint): string[] {
-  const { group, standing } = report;
-  const { plan } = group;
-  const warnings = groupWarnings(report, nowMs, true);
-  if (standing.code === "rejected") warnings.push(`to switch after all: pointsman approve ${group.id}`);
-  const isAtRest = primaryOf(report) !== null && ["primary_up", "hold"].includes(standing.code);
-  const { awaited, blockedBy } = standing;
-  const why =
-    standing.action === "plan"
-      ? [awaited && `it goes on when ${awaited}`, blockedBy].filter((text) => text !== undefined)
-      : [`${withoutPrimaryDown(withoutHold(group, standing.message))} [${standing.code}]`];
-  const shown =
-    group.mode === "hold" ? [...warnings, ...(isAtRest ? [] : why)] : [...(isAtRest ? [] : why), ...warnings];
-  const lines = shown.map((text) => paint.yellow(`! ${text}`));
-  if (plan === null || (plan.status === "done" && outcomeOf(report, nowMs) === null)) return lines;
-  if (plan.status !== "done" || plan.kind === "rollback") {
-    const [first = "", ...rest] = renderPlan(plan, nowMs, paint, shown.join("\n"), true);
-    return [...lines, first, ...indent(rest, 2)];
-  }
-  const mayReturn =
-    plan.kind === "failover" && isAtRest && plan.from !== null && report.readiness.to === plan.from;
-  // The fence has ended that server, so nothing else here shows what was wrong.
-  const breakdown = plan.kind === "failover" ? breakdownIn(plan.reason) : undefined;
-  return [
-    ...lines,
-    ...(breakdown === undefined ? [] : [`left ${plan.from}, whose agent said: ${breakdown}`]),
-    ...plan.steps.flatMap((step) => stepTrouble(step) ?? []).map(paint.red),
-    ...(mayReturn ? [`to move back: pointsman switchover ${group.id} --to ${plan.from} --wait`] : []),
-  ];
+/** Null unless the problem may be that of several groups. */
+function sharedKey(one: Problem): string | null {
+  if (one.code === "site_lost") return `${one.code} ${one.facts.site} ${one.facts.alive}`;
+  return one.code === "link_cut" || one.code === "not_ready" || one.code === "warning"
+    ? JSON.stringify(one.facts)
+    : null;
 }
 
-/** The lines on whether the group would fail over, without the obstacles that the lines above have named. */
-function readinessLines(
+/** Adds whether the group would fail over, and with what loss. While something has broken, that comes first. */
+function withReadiness(
+  lines: readonly string[],
   report: GroupReport,
-  status: StatusReport,
-  paint: Paint,
-  isStandbyShown: boolean,
-  said: Said,
+  problems: readonly Problem[],
 ): string[] {
-  const { readiness, standing } = report;
+  const { readiness, data } = report;
   const { state, to, outage, needsApproval, cautions: [caution, ...more] = [] } = readiness;
-  const lacksStandby = isStandbyShown && outcomeOf(report, status.clusterTimeMs) !== null;
-  const isShown = ({ code, message }: Obstacle): boolean =>
-    message === standing.message ||
-    ["hold", "plan_running"].includes(code) ||
-    (code === "no_candidate" && lacksStandby);
-  const obstacles = readiness.obstacles.filter((one) => !isShown(one));
-  const [first = "", ...rest] = renderReadiness(
-    { ...readiness, obstacles, cautions: [] },
-    paint,
-    undefined,
-    "",
-  );
-  const when = needsApproval || outage === null ? "after your approval" : formatExpected(outage);
-  const answer = state === "ready" ? `ready: would fail over to ${to} ${when}` : first;
-  const problems = obstacles.length > 0 ? [first, ...rest] : rest;
-  const lost = lostSites(report).map(({ site }) => site);
-  // What follows from a lost site differs only in the names of each group's agents.
-  const reasons = [...obstacles, ...readiness.warnings].map(({ code, message }) =>
-    code === "failsafe_unavailable" && lost.length > 0 ? `${code} ${lost}` : message,
-  );
-  const key = [state, ...reasons].join("\n");
-  const earlier = problems.length > 0 ? said.get(key) : undefined;
-  if (problems.length > 0 && earlier === undefined) said.set(key, report);
-  const label = obstacles.length === 0 ? "warning" : state === "pending" ? "not ready yet" : "NOT READY";
+  if (state !== "ready") return [...lines];
+  const ready = `ready: would fail over to ${to} ${needsApproval || outage === null ? "after your approval" : formatExpected(outage)}`;
+  const isIncident = problems.some(isFault);
+  const [promise] = dataPoints(report);
   return [
-    ...(readiness.obstacles.length === 0 ? [answer] : []),
-    ...(earlier === undefined ? problems : [paint.yellow(`${label}: the same as for ${earlier.group.id}`)]),
-    ...(caution === undefined
+    ...(isIncident ? [...lines, ready] : [ready, ...lines]),
+    ...(data === undefined || promise?.tone === "care"
+      ? []
+      : [`data: ${promise?.tone === "fine" ? formatAllowedLoss(data.lossBytes) : promise?.text}`]),
+    ...(caution === undefined || isIncident
       ? []
       : [
           `caution: ${CAUTIONS[caution.code] ?? caution.message}${more.length === 0 ? "" : ` (and ${more.length} more)`}`,
         ]),
+  ];
+}
+
+function leaderlessLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
+  const seen = (report.ownProbes ?? []).map(({ site, opinion, text }) =>
+    opinion === "up"
+      ? `${site} up`
+      : (opinion === "down" ? paint.red : paint.yellow)(
+          `${site} ${opinion === "down" ? "DOWN" : opinion} (${text})`,
+        ),
+  );
+  const data = dataPoints(report).filter(({ tone, isOfLink }) => tone === "care" && !isOfLink);
+  return [
+    ...(seen.length === 0 ? [] : [`${status.witness} sees now: ${seen.join(", ")}`]),
+    ...(report.failsafe?.state === "unavailable" ? failsafeLines(report, status, paint) : []),
+    ...pastLines(report, status, paint),
+    ...data.map(({ site, text }) => paint.yellow(`! ${site === undefined ? "" : "database at "}${text}`)),
   ];
 }

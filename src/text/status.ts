@@ -7,29 +7,40 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
-import { isNotUp } from "../core/model/observation.js";
-import { reworded, withoutHoldReason } from "../core/model/status/legacy-text.js";
+import { planName } from "../core/model/plan-text.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
-import { dataLines, withoutDataReasons } from "./data.js";
+import { dataLines, withoutDataVerdicts } from "./data.js";
 import { failsafeLines } from "./failsafe.js";
-import { groupFindings, isEmpty } from "./findings.js";
 import { lastLed, renderOwnProbes } from "./leaderless.js";
 import { renderMatrix } from "./matrix.js";
 import { runtimeWarnings } from "./node-weakness.js";
 import { observedOf } from "./observing.js";
 import { type Alike, overviewOf } from "./overview.js";
 import { renderPlan } from "./plan.js";
+import { clusterProblems, isEmpty } from "./problems/cluster.js";
+import { groupProblems, leaderlessProblems } from "./problems/find.js";
+import { isRoot, type ProblemCode, surroundingsOf } from "./problems/problem.js";
+import { describeProblem, lineOf } from "./problems/wording.js";
 import { renderReadiness } from "./readiness.js";
 import { formatClients, isLed, unservedOf } from "./service.js";
 import { renderSummary, someNames } from "./summary.js";
 import { indent } from "./table.js";
-import { type Paint, PLAIN, printable } from "./terminal.js";
+import { type Paint, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
-import { clusterWarnings, groupWarnings, unstatedFenceLines } from "./warnings.js";
 import { plural, span } from "./words.js";
 
 /** Maximum number of lines for groups that have problems and are not shown in full. */
 const LISTED_MAX = 10;
+
+/** The problems that the verbose status shows in sections of their own. */
+const HAVE_SECTIONS: readonly ProblemCode[] = [
+  ...(["not_served", "not_known_served", "not_moving", "about_to_move", "check_fails", "database"] as const),
+  ...(["agent_fault", "misdirected", "not_ready", "warning", "no_standby"] as const),
+  ...(["switch_failed", "switch_reason", "step_skipped"] as const),
+];
+
+/** The problems that the first lines, or the last, show. */
+export const IN_HEADLINES: readonly ProblemCode[] = ["no_leader", "outdated", "not_served", "no_groups"];
 
 /** The whole screen, with each group in full. */
 export function renderStatus(report: StatusReport, paint: Paint): string {
@@ -38,7 +49,7 @@ export function renderStatus(report: StatusReport, paint: Paint): string {
   for (const group of status.groups) {
     lines.push("", ...renderGroup(group, status, paint));
   }
-  return reworded([...lines, ...noGroupLines(status)].join("\n").trimStart());
+  return [...lines, ...noGroupLines(status)].join("\n").trimStart();
 }
 
 export function noGroupLines(status: StatusReport): string[] {
@@ -51,7 +62,7 @@ export function noGroupLines(status: StatusReport): string[] {
 export function renderOverview(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
   const groups = overviewLines(status, details, paint, (one) => renderGroup(one, details, paint));
-  return reworded([...clusterLines(status, paint), ...groups].join("\n"));
+  return [...clusterLines(status, paint), ...groups].join("\n");
 }
 
 export function overviewLines(
@@ -80,14 +91,10 @@ export function overviewLines(
 }
 
 function alikeLine({ example, others }: Alike, status: StatusReport): string {
-  const notUp = example.sites.flatMap(({ targets }) => targets.filter(isNotUp));
+  const [first] = isLed(status) ? groupProblems(example, surroundingsOf(status)).filter(isRoot) : [];
   const words =
     unservedOf(example, status)?.verdict ??
-    (isLed(status) ? null : "not known without a leader") ??
-    groupFindings(example, status.clusterTimeMs)[0]?.text ??
-    groupWarnings(example)[0] ??
-    (notUp.length === 0 ? clientLines(example, PLAIN)[0] : null) ??
-    `not up: ${someNames(notUp.map(({ target }) => target))}`;
+    (first ? lineOf(first, status.clusterTimeMs) : "not known without a leader");
   return `${someNames([example.group.id, ...others])}: ${words}`;
 }
 
@@ -96,10 +103,13 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
     ...renderSummary(status, paint),
     "",
     headline(status, paint),
-    ...tlsLines(status.tls, paint),
-    ...[...unstatedFenceLines(status), ...clusterWarnings(status), ...runtimeWarnings(status.runtimes)].map(
-      (warning) => paint.yellow(`! ${warning}`),
-    ),
+    ...tlsLines(status.tls),
+    ...[
+      ...clusterProblems(status)
+        .filter(({ code }) => !IN_HEADLINES.includes(code))
+        .map((one) => describeProblem(one, status.clusterTimeMs)),
+      ...runtimeWarnings(status.runtimes),
+    ].map((warning) => paint.yellow(`! ${warning}`)),
   ];
 }
 
@@ -124,7 +134,7 @@ function headline(status: StatusReport, paint: Paint): string {
 
 function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): string[] {
   if (!isLed(status)) return renderLeaderlessGroup(whole, status, paint);
-  const report = withoutDataReasons(whole);
+  const report = withoutDataVerdicts(whole);
   const { group } = report;
   const nowMs = status.clusterTimeMs;
   const fields = [
@@ -134,16 +144,16 @@ function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): st
     ...groupFields(report, paint),
   ];
   const lines = [fields.join("   "), ...indent(clientLines(report, paint), 2)];
-  const warnings = groupWarnings(report, nowMs);
-  for (const warning of warnings) lines.push(paint.yellow(`  ! ${warning}`));
+  for (const one of groupProblems(whole, surroundingsOf(status)))
+    if (!HAVE_SECTIONS.includes(one.code)) lines.push(paint.yellow(`  ! ${describeProblem(one, nowMs)}`));
   const { standing, readiness } = report;
-  const why = `${standing.noteworthy ? "! " : ""}${standing.action}: ${formatPolicyStatus(report)}`;
+  const why = `${standing.noteworthy ? "! " : ""}${standing.action}: ${standing.message}`;
   lines.push(`  why   ${standing.noteworthy ? paint.yellow(why) : why} ${paint.dim(`[${standing.code}]`)}`);
   lines.push(...indent(renderReadiness(readiness, paint, standing.message), 2));
   lines.push(...indent(failsafeLines(report, status, paint), 2));
   lines.push(...indent(dataLines(whole, paint, group.plan?.epoch), 2));
   if (group.plan !== null) {
-    const [first, ...rest] = renderPlan(group.plan, nowMs, paint, [...warnings, why].join("\n"));
+    const [first, ...rest] = renderPlan(group.plan, nowMs, paint, true);
     lines.push(`  plan  ${first}`, ...indent(rest, 8));
   }
   lines.push(...indent(renderMatrix(report, status.witnesses, nowMs, paint), 2));
@@ -165,8 +175,10 @@ export function groupFields(report: GroupReport, paint: Paint): string[] {
 export function pastLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
   const { plan } = report.group;
   const past = [
-    ...(plan?.status === "running" ? [`a ${plan.kind} to ${plan.to} was under way`] : []),
-    ...groupWarnings(report),
+    ...(plan?.status === "running" ? [`a ${planName(plan.kind)} to ${plan.to} was under way`] : []),
+    ...leaderlessProblems(report, status)
+      .filter(({ code }) => code !== "not_served")
+      .map((one) => describeProblem(one, status.clusterTimeMs)),
   ];
   return past.map((text) => paint.yellow(`! ${lastLed(status)}: ${text}`));
 }
@@ -190,11 +202,6 @@ export function clientLines(report: GroupReport, paint: Paint): string[] {
   const text = formatClients(report);
   if (text === null) return [];
   return [`clients: ${report.clients?.state === "not_served" ? paint.red(text) : text}`];
-}
-
-/** Why the group stays or moves. */
-export function formatPolicyStatus(report: GroupReport): string {
-  return withoutHoldReason(report.group, report.standing.message);
 }
 
 /** Names the primary, as in "primary lyon", or says why there is none. */

@@ -2,18 +2,19 @@
  * The state of the cluster in a few lines: what clients see or what has just happened, who is primary, whether it could
  * fail over now, and what is wrong. Pure.
  */
+
 import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { primaryOf } from "../core/model/status/diagnose.js";
-import { reworded } from "../core/model/status/legacy-text.js";
-import { alarmLines } from "./failsafe.js";
-import { findingsOf, isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps } from "./leaderless.js";
 import { observedOf } from "./observing.js";
-import { formatOutcomes, type Outcome, outcomeOf } from "./outcome.js";
+import { formatOutcomes, type Outcome, outcomeOf, sharedStandby } from "./outcome.js";
 import { FEW_GROUPS } from "./overview.js";
+import { leaderProblem } from "./problems/cluster.js";
+import { alarmsOf, isTroubled, problemsOf } from "./problems/find.js";
+import { describeProblem, lineOf } from "./problems/wording.js";
 import { readinessInBrief } from "./readiness.js";
-import { isLed, unservedLines } from "./service.js";
+import { isLed, notServedOf, unservedLines } from "./service.js";
 import { type Paint, printable } from "./terminal.js";
 import { plural } from "./words.js";
 
@@ -22,12 +23,48 @@ const NAMED_MAX = 5;
 /** With many groups, the maximum number of distinct statements in one line. */
 const STATEMENTS_MAX = 4;
 
+export interface StatusAlarm {
+  readonly level: "warning" | "critical";
+  readonly text: string;
+}
+
+/** What monitoring reports besides `unservedLines`, worst first: each cause, with the symptom that makes it so bad. */
+export function findingsOf(status: StatusReport): StatusAlarm[] {
+  const problems = isLed(status) ? problemsOf(status) : [leaderProblem(status)];
+  const symptoms = new Map(
+    problems
+      .toReversed()
+      .flatMap((one) =>
+        one.severity === one.causedBy?.severity && one.code !== "not_served" ? [[one.causedBy, one]] : [],
+      ),
+  );
+  return alarmsOf(problems).map((one) => {
+    const lines = [one, symptoms.get(one)].flatMap((said) =>
+      said ? lineOf(said, status.clusterTimeMs) : [],
+    );
+    const text =
+      one.report === null
+        ? describeProblem(one, status.clusterTimeMs)
+        : `${one.report.group.id}: ${lines.join("; ")}`;
+    return { level: one.severity === "critical" ? "critical" : "warning", text };
+  });
+}
+
+/** An outage comes first. A mere suspicion follows the missing leader, which explains why nothing is certain. */
+function alarmLines(status: StatusReport): string[] {
+  const lines = unservedLines(status);
+  const hasOutage = lines.length > 0 && status.groups.some((one) => notServedOf(one) !== null);
+  return isLed(status)
+    ? lines
+    : lines.toSpliced(hasOutage ? 1 : 0, 0, describeProblem(leaderProblem(status)));
+}
+
 /** The first lines of `pointsman status --verbose`. */
 export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
   const lines = [...headlines(status, paint), ...countLines(status), ...primaryLines(status)];
-  if (worst !== undefined) {
+  if (worst !== undefined && isLed(status)) {
     const colour = worst.level === "critical" ? paint.red : paint.yellow;
     lines.push(colour(`${worst.level.padEnd(8)}  ${worst.text}${more(others.length)}`));
   }
@@ -42,10 +79,16 @@ export function headlines(status: StatusReport, paint: Paint): string[] {
 }
 
 /** The recent moves, unless that good news would hide bad news. */
-export function headlineOutcomes(status: StatusReport): Outcome[] {
+function headlineOutcomes(status: StatusReport): Outcome[] {
   const isBad =
     !isLed(status) || unservedLines(status).length > 0 || findingsOf(status)[0]?.level === "critical";
   return isBad ? [] : status.groups.flatMap((one) => outcomeOf(one, status.clusterTimeMs) ?? []);
+}
+
+/** The groups of which the headline says that they have no standby. */
+export function saidToLackStandby(status: StatusReport): string[] {
+  const outcomes = headlineOutcomes(status);
+  return sharedStandby(outcomes) === null ? [] : outcomes.map(({ group }) => group);
 }
 
 export function countLines(status: StatusReport): string[] {
@@ -94,7 +137,7 @@ export function checkStatus(report: StatusReport): CheckResult {
 
 /** A result with its exit code. */
 export function checkResult(state: CheckResult["state"], message: string): CheckResult {
-  return { state, exit: CHECK_EXIT[state], message: reworded(message) };
+  return { state, exit: CHECK_EXIT[state], message };
 }
 
 function formatSite(report: GroupReport): string {

@@ -67,14 +67,9 @@ export function tlsWarnings(tls: TlsReport | undefined): string[] {
   ];
 }
 
-/**
- * One line for `status`, or none. The lack of TLS is shown here and is not among the warnings, so that an upgrade does
- * not set off everybody's `status --check`.
- */
-export function tlsLines(tls: TlsReport | undefined, paint: Paint): string[] {
-  if (tls?.mode === "off")
-    return tls.warnings.map(({ code, message }) => paint.yellow(`! ${message} [${code}]`));
-  return tls?.warnings.length === 0 ? [summary(tls)] : [];
+/** One line for `status`, if TLS is in use and has no problem. */
+export function tlsLines(tls: TlsReport | undefined): string[] {
+  return tls !== undefined && tls.mode !== "off" && tls.warnings.length === 0 ? [summary(tls)] : [];
 }
 
 export function renderTlsCheck(check: TlsCheck, paint: Paint): string {

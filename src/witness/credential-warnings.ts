@@ -3,9 +3,9 @@
 import { createHash } from "node:crypto";
 import type { TlsReport, Token } from "../core/model/access.js";
 import type { CredentialWarning } from "../core/model/notify.js";
+import { targetOf } from "../core/model/old-records.js";
 import { isNote } from "../core/model/record.js";
 import type { State } from "../core/model/state.js";
-import { certificateTarget } from "../core/model/status/legacy-text.js";
 import { SERVICE_CERTIFICATE } from "../core/model/status/readiness.js";
 import type { Log } from "../io/log/log.js";
 import { DAY_MS, EXPIRY_DAYS } from "../io/tls/verify.js";
@@ -92,7 +92,7 @@ export function serviceWarnings({ witnesses, notifications }: State): Credential
     .flatMap((report) => report.faults.filter(({ code }) => code === SERVICE_CERTIFICATE));
   const warnings = new Map<string, CredentialWarning>();
   for (const fault of faults) {
-    const [subject, text] = [certificateTarget(fault), fault.message];
+    const [subject, text] = [targetOf(fault), fault.message];
     const key = `service ${createHash("sha256").update(text.slice(subject.length)).digest("hex").slice(0, 16)}`;
     warnings.set(key, { key, subject, text });
   }

@@ -1,19 +1,50 @@
 /** Sends the notifications that the core requests, and test messages for operators. */
+
 import { setMaxListeners } from "node:events";
-import { type Refusal, refuse } from "../core/model/admin.js";
+import { type AdminResponse, type Refusal, refuse, type StatusFilter } from "../core/model/admin.js";
 import type { ClusterConfig } from "../core/model/config.js";
 import {
   type AlarmResult,
   type DeliveryResult,
+  type Notice,
   type NotifyTestReport,
   RETRY_AFTER_MS_MAX,
   type ReceiverConfig,
+  severityOfNotice,
 } from "../core/model/notify.js";
 import type { Effect } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
 import { deliver } from "../kinds/notifiers/deliver.js";
 import { retryingDeferred } from "../kinds/notifiers/mail/deferred.js";
-import { alarmMessage, type Message, messageOf, testMessage } from "../kinds/notifiers/message.js";
+import {
+  alarmMessage,
+  type Cause,
+  type Message,
+  messageOf,
+  testMessage,
+} from "../kinds/notifiers/message.js";
+import { problemsOf } from "../text/problems/find.js";
+import { isFault, isRoot } from "../text/problems/problem.js";
+import { describeProblem } from "../text/problems/wording.js";
+
+export type StatusOf = (filter: StatusFilter) => AdminResponse;
+
+/** A lost site may put a thousand groups into one message, and their causes are alike. */
+const EXPLAINED_MAX = 2;
+
+function causesOf(notices: readonly Notice[], statusOf: StatusOf): Cause[] {
+  const bad = notices.filter((one) => !one.outdated && severityOfNotice(one) !== "info");
+  const groups = [...new Set(bad.flatMap(({ group }) => group ?? []))].slice(0, EXPLAINED_MAX);
+  const answer = groups.length === 0 ? null : statusOf({ groups });
+  if (answer?.kind !== "status") return [];
+  return problemsOf(answer.status)
+    .filter((one) => isRoot(one) && isFault(one))
+    .map((one) => ({
+      code: one.code,
+      group: one.report?.group.id ?? "",
+      text: describeProblem(one, answer.status.clusterTimeMs),
+    }));
+}
 
 export class Notifications {
   readonly #witness: string;
@@ -30,15 +61,12 @@ export class Notifications {
   }
 
   /** Never rejects. */
-  async send({
-    key,
-    cluster,
-    receiver,
-    message: owed,
-    notices,
-    dashboard,
-  }: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult> {
-    const message = { ...messageOf(cluster, receiver.id, { ...owed, notices }), dashboard };
+  async send(
+    { key, cluster, receiver, message: owed, notices, dashboard }: Extract<Effect, { kind: "notify" }>,
+    statusOf: StatusOf,
+  ): Promise<DeliveryResult> {
+    const causes = causesOf(notices, statusOf);
+    const message = { ...messageOf(cluster, receiver.id, { ...owed, notices }), dashboard, causes };
     return { ...key, ...(await this.#attempt(receiver, message, key.attempt)) };
   }
 

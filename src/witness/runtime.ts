@@ -54,7 +54,10 @@ export interface World {
   actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
   powerOff(effect: Extract<Effect, { kind: "power_off" }>): Promise<StepOutcome>;
-  notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
+  notify(
+    effect: Extract<Effect, { kind: "notify" }>,
+    statusOf: (filter: StatusFilter) => AdminResponse,
+  ): Promise<DeliveryResult>;
   alarm(effect: Extract<Effect, { kind: "alarm" }>): Promise<AlarmResult>;
   /** Shuts the process down cleanly; called once. `thrown` is the error that caused it, if any. */
   halt(code: number, reason: string, thrown: unknown): void;
@@ -344,7 +347,9 @@ export class Runtime {
           .then((outcome) => this.post({ kind: "powered_off", group: effect.group.id, outcome }));
         return;
       case "notify":
-        void this.#world.notify(effect).then((result) => this.post({ kind: "notified", result }));
+        void this.#world
+          .notify(effect, (filter) => this.status(filter))
+          .then((result) => this.post({ kind: "notified", result }));
         return;
       case "alarm":
         void this.#world

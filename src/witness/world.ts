@@ -48,7 +48,7 @@ export function witnessWorld(drivers: Drivers): WitnessWorld {
     preflight: (effect) => actuator.preflight(effect),
     cancel: ({ key }) => actuator.cancel(key),
     powerOff: (effect) => actuator.powerOff(effect),
-    notify: (effect) => notifications.send(effect),
+    notify: (effect, statusOf) => notifications.send(effect, statusOf),
     alarm: (effect) => notifications.alarm(effect),
 
     async probe({ target, spec, timeoutMs, keepOpenMs, wasDown }, onClosed) {

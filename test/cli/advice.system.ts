@@ -1,7 +1,6 @@
 /** What commands say agrees with what the cluster would do, and with what the user typed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { reworded } from "../../src/core/model/status/legacy-text.js";
 import { cluster } from "./simulated-cluster.js";
 
 for (const site of ["a", "b"])
@@ -46,6 +45,6 @@ test("a hold's reason stays as it was typed", async (context) => {
       assert.ok(text.includes(reason), text);
     const { message } =
       world.process("w-b").witness?.state.history.findLast(({ kind }) => kind === "hold") ?? assert.fail();
-    assert.ok(reworded(message).includes(reason), message);
+    assert.ok(message.includes(reason), message);
   }
 });

@@ -1,4 +1,5 @@
 /** Lines that once frightened or misled: a calm system reads calm, and an incident says each thing once. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
@@ -9,8 +10,8 @@ import type { GroupConfig } from "../../src/core/model/config.js";
 import type { ConfigTrial } from "../../src/protocol/admin/wire-config.js";
 import { DEFAULTS } from "../../src/schema/defaults.js";
 import { PLAIN } from "../../src/text/terminal.js";
-import { groupWarnings } from "../../src/text/warnings.js";
 import { group } from "../core/model/fixture.js";
+import { groupWarnings } from "../text/problem-lines.js";
 import { cluster } from "./simulated-cluster.js";
 
 /** What `enable` says before it makes site a the first primary. */
@@ -27,15 +28,10 @@ test("a lost site is described once, and its database is not called writable", a
   world.network.impose("site a", ANYWHERE, { cut: true });
   world.run(20_000);
   const text = await printed("status");
-  for (const fact of [
-    "no_majority",
-    "failsafe_unavailable",
-    "a-1 is silent",
-    "NOT READY: the same as for shop",
-  ])
+  for (const fact of ["site a is lost", "the same as for shop"])
     assert.equal(text.split(fact).length, 2, `${fact} in\n${text}`);
-  assert.ok(text.trimEnd().split("\n").length <= 14, text);
-  assert.match(text, /NOT SYNCHRONOUS now: only b has the newest writes/);
+  assert.ok(text.trimEnd().split("\n").length <= 9, text);
+  assert.match(await printed("explain shop"), /NOT SYNCHRONOUS now: only b has the newest writes/);
   for (const one of [text, await printed("status -v"), await printed("explain shop")])
     assert.doesNotMatch(one, /is writable|last role was primary/);
 });
@@ -50,7 +46,7 @@ test("a lost site is described once, although each group has agents of its own",
   world.network.impose("site a", ANYWHERE, { cut: true });
   world.run(20_000);
   const text = await printed("status");
-  assert.match(text, /a-1 is silent.*\nGROUP .*\n +NOT READY: the same as for shop\ncluster/);
+  assert.match(text, /site a is lost.*\nGROUP .*\n +! the same as for shop\n/);
 });
 
 test("a standby that `enable` has yet to copy is a step of the setup, not a fault", async (context) => {
@@ -91,7 +87,7 @@ test("`enable` announces a promote hook only if there is one", () => {
 test("a switchover names who asked for it once", async (context) => {
   const { printed } = await cluster(context, { agents: 0, tickMs: 50 });
   const accepted = await printed("switchover shop --to b --by ann --wait");
-  assert.match(accepted, /^switchover of shop from a to b, epoch 2, by ann \(log index/);
+  assert.match(accepted, /^switchover of shop from a to b, by ann: /);
   for (const text of [accepted, await printed("history shop --moves")])
     assert.equal(text.match(/\bann\b/g)?.length, 1, text);
 });

@@ -1,6 +1,7 @@
 /**
  * The command against a real admin server over data: exit codes, JSON, the next address, resuming.
  */
+
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { afterEach, beforeEach, describe, it, type TestContext } from "node:test";
@@ -8,6 +9,7 @@ import { epoch, logIndex, nodeId } from "../../src/core/base/ids.js";
 import type { AdminRequest, MembersReport, PlanRemedy } from "../../src/core/model/admin.js";
 import type { RefusalCode } from "../../src/core/model/code.js";
 import type { AuditRecord, Plan } from "../../src/core/model/state.js";
+import type { ProblemJson } from "../../src/text/problems/wording.js";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
 import { freePort } from "../support/ports.js";
 import { SILENT_LOG } from "../support/silent-log.js";
@@ -90,7 +92,17 @@ describe("reads", () => {
     assert.ok(!text.stdout.includes("\u001b"));
     const json = await run(["status", "--json", "--linearizable"], { POINTSMAN_ADDRESS: address });
     assert.equal(json.exit, 0, json.stderr);
-    assert.deepEqual(lines(json.stdout), [STATUS]);
+    const [{ problems, ...report }] = lines(json.stdout) as [{ problems: ProblemJson[] }];
+    assert.deepEqual(report, STATUS);
+    assert.deepEqual(
+      problems.map(({ code, causedBy }) => `${code} < ${problems[causedBy ?? -1]?.code ?? "nothing"}`),
+      [
+        "check_fails < nothing",
+        "no_standby < check_fails",
+        "witness_silent < nothing",
+        "switch_reason < check_fails",
+      ],
+    );
     assert.deepEqual(backend.requests.at(-1), { kind: "status", linearizable: true });
     assert.match((await run(["status", "shop", "-a", address])).stdout, /GROUP shop/);
     const stranger = await run(["status", "shpo", "-a", address]);
@@ -102,7 +114,10 @@ describe("reads", () => {
     const args = ["status", "--check", "-a", address];
     const worse = await run(args);
     assert.equal(worse.exit, 1, worse.stderr);
-    assert.match(worse.stdout, /^POINTSMAN WARNING: shop: no site could take over: paris is down.*\n$/);
+    assert.match(
+      worse.stdout,
+      /^POINTSMAN WARNING: shop: check db at paris: DOWN.*; no site could take over: paris is down.*\n$/,
+    );
     // One that is cut off knows no leader; another one does.
     const cutOff = { ...STATUS, leaderContactAgeMs: 60_000, raft: { ...STATUS.raft, leader: null } };
     const lost = new SampleBackend();
@@ -112,7 +127,7 @@ describe("reads", () => {
     assert.equal((await run(["status", "--check", "-a", first, "-a", address])).exit, 1);
     const json = await run(["status", "--check", "--json", "-a", first]);
     assert.equal(json.exit, 2, json.stdout);
-    assert.match(json.stdout, /^{"state":"critical","exit":2,"message":"there is no leader/);
+    assert.match(json.stdout, /^{"state":"critical","exit":2,"message":"NO LEADER/);
     const dead = `127.0.0.1:${await freePort()}`;
     for (const unknown of [["-a", dead], ["nope", "-a", address], ["--nonsense"]])
       assert.equal((await run(["status", "--check", ...unknown])).exit, 3, unknown.join(" "));
@@ -159,7 +174,15 @@ describe("history", () => {
   const shown = async (...words: string[]): Promise<{ places: string; stderr: string }> => {
     backend.records = [decided(1), seen(2), decided(3), record(4, 0), decided(5, "other"), seen(6), seen(7)];
     const { stdout, stderr } = await run(["history", ...words, "-a", address]);
-    return { places: stdout.match(/(?<=#|"index":)\d+/g)?.join(" ") ?? "", stderr };
+    return {
+      places:
+        stdout
+          .match(
+            /^--(details|json)$/.test(words[0] ?? "") ? /(?<=#|"index":)\d+/g : /(?<=record )\d+(?=\.0)/g,
+          )
+          ?.join(" ") ?? "",
+      stderr,
+    };
   };
 
   it("shows decisions and outcomes, and says how to see the rest", async () => {
@@ -533,7 +556,7 @@ describe("switchover --wait", () => {
     planAt("done", 7);
     const ended = await waiting.done;
     assert.equal(ended.exit, 0, ended.stderr);
-    assert.match(ended.stdout, /switchover is decided \(log index 4713, epoch 6\)/);
+    assert.match(ended.stdout, /switchover is decided\n/);
     for (const { step } of PLAN.steps) {
       assert.equal(ended.stdout.match(new RegExp(`^  ${step}\\b`, "gm"))?.length, 1, ended.stdout);
     }

@@ -6,10 +6,11 @@ import type { ClusterShape } from "../../sim/document.js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { epoch } from "../../src/core/base/ids.js";
 import { isNote } from "../../src/core/model/record.js";
-import { dataLines, shortDataLines } from "../../src/text/data.js";
+import { dataLines } from "../../src/text/data.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { dataFamilies } from "../../src/witness/metrics/data.js";
 import { A, B, decideCommand, withPrimary } from "../core/model/fixture.js";
+import { groupWarnings } from "../text/problem-lines.js";
 import { cluster } from "./simulated-cluster.js";
 
 const LOSS = /data may be lost: the last known lag was [\d.]+ k?B, and up to [\d.]+ s of later writes/i;
@@ -164,12 +165,12 @@ test("a standby that does not stream from a running primary does not look up to 
   const facts = { role: "standby", timeline: "1", position: 1 } as const;
   const sites = data.sites.map((one) => (one.site === "b" ? { ...one, facts, behindBytes: 0 } : one));
   assert.match(
-    shortDataLines({ ...report, data: { ...data, sites } }, PLAIN).join("\n"),
+    groupWarnings({ ...report, data: { ...data, sites } }).join("\n"),
     /b: standby, NOT STREAMING, gets no new writes, still counted as fit$/,
   );
   const unmeasured = sites.map((one) => ({ ...one, behindBytes: null }));
   assert.match(
-    shortDataLines({ ...report, data: { ...data, sites: unmeasured } }, PLAIN).join("\n"),
+    groupWarnings({ ...report, data: { ...data, sites: unmeasured } }).join("\n"),
     /b: standby, NOT STREAMING, lag unknown/,
   );
 });

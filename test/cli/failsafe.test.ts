@@ -1,9 +1,10 @@
 /** What an operator sees of the failsafe and can do about it: the real command, asking a simulated cluster. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { groupFacts } from "../../src/dashboard/server/group-facts.js";
-import { groupFindings } from "../../src/text/findings.js";
+import { alone, groupFindings } from "../text/problem-lines.js";
 import { cluster } from "./simulated-cluster.js";
 
 test("status and agents say who promises, and status says so without a leader too", async (context) => {
@@ -15,8 +16,11 @@ test("status and agents say who promises, and status says so without a leader to
   for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
   world.run(12_000);
   const inUse = `a keeps serving shop with the consent of agent ${standby.agent}`;
-  assert.equal((await printed("status")).split("\n")[0], `NO LEADER; ${inUse}; no failover is possible`);
-  assert.match(await printed("status --check"), new RegExp(`CRITICAL: there is no leader.*${inUse}`));
+  assert.equal(
+    (await printed("status")).split("\n")[0],
+    `NO LEADER: w-b hears nothing from w-a and w-c, and 2 of the 3 witnesses are needed; ${inUse}; no failover is possible`,
+  );
+  assert.match(await printed("status --check"), new RegExp(`CRITICAL: NO LEADER.*${inUse}`));
   assert.ok(page().overview.answer.headline.includes(inUse));
 
   standby.stop();
@@ -58,7 +62,8 @@ test("neither a reload nor a switch raises a warning, but a silent standby does"
   const warning = new RegExp(
     `warning: .*nothing is heard from agent ${primary.agent}.*\\[failsafe_unavailable\\]`,
   );
-  for (const line of ["status", "explain shop", "plan shop --to a"])
+  assert.match(await printed("status"), new RegExp(`! agent ${primary.agent} at a has been silent`));
+  for (const line of ["status -v", "explain shop", "plan shop --to a"])
     assert.match(await printed(line), warning);
 });
 
@@ -97,7 +102,7 @@ test("--primary-off lets a switch that waits at its fence go on, and follows it"
   assert.ok(
     groupFindings(report(), 0).some(({ level, text }) => level === "critical" && /silent hosts/.test(text)),
   );
-  assert.match(groupFacts(report(), [], 0).advice ?? "", /switchover shop --to b --primary-off/);
+  assert.match(groupFacts(report(), [], alone()).advice ?? "", /switchover shop --to b --primary-off/);
   assert.ok((await printed("status")).includes(`may still be serving with the consent of ${standby.agent}`));
   const { lastEpoch } = report().group;
   world.watch({

@@ -1,6 +1,7 @@
 /**
  * `status` and `history --moves` with many groups: the command against an admin server over data.
  */
+
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { connectAdmin } from "../../src/client/connection.js";
@@ -9,10 +10,9 @@ import type { GroupReport, StatusFilter, StatusReport } from "../../src/core/mod
 import type { Move } from "../../src/core/model/move.js";
 import { hasProblem } from "../../src/core/model/status/diagnose.js";
 import { ensureFiltered, matchesGlob } from "../../src/core/model/status/status-filter.js";
-import { findingsOf } from "../../src/text/findings.js";
 import { overviewOf } from "../../src/text/overview.js";
 import { renderOverview } from "../../src/text/status.js";
-import { checkStatus } from "../../src/text/summary.js";
+import { checkStatus, findingsOf } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
 import { SILENT_LOG } from "../support/silent-log.js";

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { siteId } from "../../src/core/base/ids.js";
-import { namesEpochRecord } from "../../src/core/model/status/legacy-text.js";
 import { worstFaults } from "../../src/core/model/status/readiness.js";
 import { encodeValue, TYPE, txtRdata } from "../../src/io/dns/rdata.js";
 import { encodeEpochMark } from "../../src/kinds/routes/zone/epoch.js";
@@ -56,7 +55,7 @@ test("the field decides, whatever the sentence says, and only for the name's own
 test("a name that another cluster manages is distinguished from one that no cluster does", () => {
   const found = [markOf("other"), []].flatMap((mark) => faultsWith(1, mark));
   assert.deepEqual(
-    found.map((one) => namesEpochRecord(one)),
+    found.map((one) => one.isMisdirected !== true),
     [true, false],
   );
 });

@@ -24,10 +24,11 @@ test("with the primary's site and the tie-breaker lost, nothing old looks curren
   for (const line of ["status", "status --problems", "explain shop", "agents"]) {
     const text = await printed(line);
     assert.match(text, /^NO LEADER.*\nshop is probably not served: w-b sees its last primary, a, down/);
-    assert.match(text, /last heard from a leader [12]\d s ago/);
+    assert.match(text, /[12]\d s ago: primary a|last heard from a leader [12]\d s ago/);
     assert.ok(text.includes(TAKEOVER), text);
   }
-  assert.match(await printed("status"), /w-b sees now\n +a +was up +DOWN: .*\n +b +was up +up\n/);
+  assert.match(await printed("status"), /w-b sees now: a DOWN \(no answer\), b up\n/);
+  assert.match(await printed("status -v"), /w-b sees now\n +a +was up +DOWN: .*\n +b +was up +up\n/);
   assert.match(
     await printed("status --check"),
     /^POINTSMAN CRITICAL: NO LEADER.*; shop is probably not served/,
@@ -71,7 +72,7 @@ test("a witness that is cut off from every site does not guess at an outage", as
   world.network.impose("w-b", ANYWHERE, { cut: true });
   world.network.impose(ANYWHERE, "w-b", { cut: true });
   world.run(15_000);
-  assert.match(await printed("status"), /a +was up +DOWN: .*\n +b +was up +DOWN/);
+  assert.match(await printed("status"), /sees now: a DOWN .*, b DOWN /);
   for (const line of ["status", "status --check"]) {
     const text = await printed(line);
     assert.match(text, /no leader/i);

@@ -10,7 +10,7 @@ test("a failover that worked does not read as a failure", async (context) => {
   primary.powerOff();
   world.run(10_000);
   const outcome =
-    /^shop failed over to b: up to 3\d s without service, including 30 s for DNS caches\. No standby until a returns\.(\n|$)/;
+    /^shop failed over to b: up to [\d.]+ s without service \(DNS caches: up to 30 s more\)\. No standby until a returns\.(\n|$)/;
   for (const text of [
     await printed("status"),
     page().overview.answer.headline,
@@ -88,7 +88,7 @@ test("nothing speaks of an initial, of `b of b`, of 7e7, or of a silence that se
     all.match(/initial |of a let traffic in|at most once in|must be for|no answer for \d/g),
     null,
   );
-  assert.match(all, /first switch of shop to a.*unanswered probes/s);
+  assert.match(all, /first switch of shop to a.*no answer/s);
 });
 
 test("an unfenced group shows its typical time, its worst case, and that nothing stops the old primary", async (context) => {

@@ -19,8 +19,16 @@ test("each chat and pager needs the same one command on every witness that forbi
     const team = receiverOf(kind, kind === "telegram" ? ["-100123"] : [], OPTIONS);
     const document = `${GOOD}notify: ${JSON.stringify({ team })}\n`;
     const results = usesIn(accept(document).config)
-      .flatMap((use) => allowance.refusalOf(use) ?? [])
-      .flatMap((text) => ["w-a", "w-c"].map((witness) => ({ witness, outcome: "forbidden" as const, text })));
+      .filter((use) => use.kind === "secret")
+      .filter((use) => allowance.refusalOf(use) !== null)
+      .flatMap(({ place }) =>
+        ["w-a", "w-c"].map((witness) => ({
+          witness,
+          outcome: "forbidden" as const,
+          text: "",
+          secrets: [place],
+        })),
+      );
     assert.match(
       renderNeeds(needsOf(document, { items: [{ subject: "", blocks: true, results }] })),
       /^On w-a and w-c, as root:\n {2}pointsman config allow \/etc\/pointsman\/team\.(url|key --to https:\S+)\nThat/,

@@ -32,17 +32,17 @@ test("a hold, a lost witness, a dead standby and a lost leader are each named on
   world.run(8000);
   const text = await printed("status");
   saysOnce(text, /repair/, /pointsman resume shop/, /w-c has been silent|w-c is stale|nothing from w-c/);
-  saysOnce(text, /b is down/, /b-1 is silent \(w-a, w-b\)/, /is unavailable|UNAVAILABLE/, /no_majority/);
+  saysOnce(text, /b is down|b-1 at b has been silent/, /no_majority/);
   world.crash(world.process("w-a"));
   world.run(12_000);
-  saysOnce(await printed("status"), /NO LEADER|no leader/, /last heard/, /What to do/, /repair\n/);
+  saysOnce(await printed("status"), /NO LEADER|no leader/, /hears nothing/, /What to do/, /root: repair/);
 });
 
 test("a proposal has its evidence and its command, and a failover ends with the way back", async (context) => {
   const { world, command, printed } = await cluster(context, { agents: 0, approve: true });
   const heal = world.network.impose("site a", ANYWHERE, { cut: true });
   world.run(8000);
-  const evidence = /web, api, .* at a: DOWN for .*: no answer \(w-a, w-b, w-c\)/;
+  const evidence = /web, api, .* at a: DOWN for .*: no answer/;
   saysOnce(
     await printed("status"),
     /is DOWN|and down/,
@@ -64,7 +64,7 @@ test("a check that fails for one witness shows, although the group is ready", as
   const { world, printed } = await cluster(context, { agents: 0 });
   world.network.impose("site b", "w-a", { cut: true });
   world.run(8000);
-  saysOnce(await printed("status"), /ready: /, /at b: up for a majority, .*no answer \(w-a\)/);
+  saysOnce(await printed("status"), /ready: /, /only w-a does not reach site b/);
 });
 
 for (const [shape, next] of [
@@ -116,5 +116,5 @@ test("a hold's reason is shown once and whole, even if it resembles evidence", a
   world.run(1000);
   world.network.impose("site a", ANYWHERE, { cut: true });
   world.run(8000);
-  saysOnce(await printed("status"), /repair/, /seen down by ops/, /without the hold/);
+  saysOnce(await printed("status"), /repair/, /seen down by ops/, /prevents a failover to b/);
 });

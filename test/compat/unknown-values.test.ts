@@ -1,4 +1,5 @@
 /** The client passes unknown values through, and the command never shows them as fine. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { renderExplanation } from "../../src/cli/render/explain.js";
@@ -8,14 +9,15 @@ import { adminMethod } from "../../src/protocol/admin/proto.js";
 import { explanation, statusReport, watchMessage } from "../../src/protocol/admin/wire.js";
 import { readiness } from "../../src/protocol/admin/wire-readiness.js";
 import type { MessageCodec } from "../../src/protocol/protobuf/codec.js";
-import { findingsOf } from "../../src/text/findings.js";
 import { renderReadiness } from "../../src/text/readiness.js";
 import { renderWatchMessage } from "../../src/text/record.js";
 import { renderShortStatus } from "../../src/text/short-status.js";
 import { renderStatus } from "../../src/text/status.js";
+import { findingsOf } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
-import { UNRECOGNIZED_WARNING } from "../../src/text/warnings.js";
 import { EXPLANATION, STATUS } from "../witness/admin/samples.js";
+
+const UNRECOGNIZED_WARNING = "the witness reports a state that this command does not know";
 
 /** The answer as a client decodes it, once for each enum field, with the number 99 in that field. */
 function withEachEnumUnknown<T>(name: AdminMethodName, codec: MessageCodec<T>, answer: T): T[] {

@@ -207,7 +207,7 @@ function rowsOf(lab: Lab, cluster: () => Cluster): Row[] {
       faults: [
         {
           code: "rehearsal_failed",
-          says: /the rehearsal of promote fails: .*exit code 1: rehearsal from a to b/,
+          says: /the test run of hook promote fails: .*exit code 1: rehearsal from a to b/,
           break: () =>
             lab.script(
               "dry-run",

@@ -203,7 +203,7 @@ async function play(t: TestContext, lab: Lab) {
   await act(t, "a move whose last pull fails is rolled back, and loses nothing", async () => {
     const repair = await beforeLastPull(a, "exit 1");
     await assert.rejects(c.type("pointsman switchover wiki --to a --wait").succeeds(), /promote failed/);
-    await scene.shows("history wiki", /rollback of wiki to b .* is done/);
+    await scene.shows("history wiki", /wiki rolled back (from a )?to b/);
     await repair();
     await scene.isWholeAt(b);
   });

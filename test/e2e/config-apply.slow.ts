@@ -113,7 +113,7 @@ test("the configuration is changed while the cluster runs", {
         document.setIn([...SHOP, "sites", "c"], document.getIn([...SHOP, "sites", "a"]));
         document.deleteIn([...SHOP, "sites", "a"]);
       });
-      ends(moved, 1, /site a has the ticket of shop: switch over to another site first/);
+      ends(moved, 1, /site a is the primary of shop: switch over to another site first/);
       ends(
         await attempt((document) => document.setIn([...SHOP, "holdDwn"], "1s")),
         78,

@@ -98,7 +98,7 @@ test("a drill moves there and back, and says where the group stands when it cann
           ...cluster.addressWords,
         ];
         const ended = await command(all, more);
-        return !/did not begin.*(neither up nor down|has been up for)/s.test(ended.stderr) && ended;
+        return !/did not begin.*(not known to be up or down|has been up for)/s.test(ended.stderr) && ended;
       });
     const at = (group: string, site: "a" | "b") => cluster.settled("w-c", site, group);
     const isDown = async (group: string): Promise<boolean> =>
@@ -125,10 +125,7 @@ test("a drill moves there and back, and says where the group stands when it cann
         const { moves } = await client.moves({ group: "good" });
         assert.deepEqual(
           moves.slice(1).map(({ to, reason }) => `${to}: ${reason}`),
-          [
-            "b: drill, move 1 of 2: quarterly (asked for by ann)",
-            "a: drill, move 2 of 2: quarterly (asked for by ann)",
-          ],
+          ["b: drill, move 1 of 2: quarterly", "a: drill, move 2 of 2: quarterly"],
         );
       },
       "a plan that is refused moves nothing": async () => {
@@ -167,10 +164,7 @@ test("a drill moves there and back, and says where the group stands when it cann
         );
         const { exit, stderr } = await ended;
         assert.equal(exit, 5, stderr);
-        assert.match(
-          stderr,
-          /switchover to a began meanwhile, because urgent \(asked for by bob\).*\[drill_overtaken\]/s,
-        );
+        assert.match(stderr, /switchover to a began meanwhile, .*urgent.*\[drill_overtaken\]/s);
         assert.equal((await at("overtaken", "a")).lastEpoch, 3);
       },
       "somebody else puts the group on hold": async () => {

@@ -69,7 +69,10 @@ test(
     const wouldChoose = (site: string) =>
       until(`the status says that ${site} would be chosen`, async () => {
         const { groups } = await cluster.status("w-b");
-        assert.match(groups[0]?.standing.message ?? "", new RegExp(`without the hold: initial to ${site}`));
+        assert.match(
+          groups[0]?.standing.message ?? "",
+          new RegExp(`the hold prevents a first switch to ${site}`),
+        );
         return true;
       });
     await wouldChoose("a");

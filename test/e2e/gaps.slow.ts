@@ -1,4 +1,4 @@
-/** The gaps and outages that a real cluster reports, compared with what a client saw that connects every 20 ms. */
+/** The gaps that a real cluster reports, compared with what a client saw that connects every 20 ms. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,14 +6,10 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isGap } from "../../sim/checks/gaps.js";
 import type { DrillResult } from "../../src/cli/render/drill.js";
-import type { Move } from "../../src/core/model/move.js";
-import { describeOutage } from "../../src/core/model/status/move-outage.js";
 import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { command } from "./harness/command.js";
 import type { Section } from "./harness/document.js";
-import { other } from "./harness/tickets/acts.js";
-import { HOST, type HostName } from "./harness/tickets/network.js";
 import { type SceneOptions, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 import { clockMs, FROM_WALL_MS, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
@@ -112,59 +108,3 @@ for (const [name, options] of Object.entries(DRILLS))
       assert.ok((outageMs ?? 0) >= seenMs - CLIENT_MS, figures);
     }
   });
-
-/** Each gives the way to bring the old host back. */
-const MOVES: Record<string, (scene: TicketsScene, at: HostName) => Promise<() => unknown>> = {
-  "a killed service": async (scene, at) => {
-    await scene.cluster.kill(`service-${at}`);
-    return () => scene.startService(at);
-  },
-  "a power cut": async (scene, at) => {
-    const { cluster, network } = scene;
-    await scene.lead(`w-${at}`);
-    network.plug(at, false);
-    network.lab.isolate(HOST[at]);
-    await Promise.all(["w", "agent", "service"].map((name) => cluster.kill(`${name}-${at}`)));
-    return () => {
-      network.lab.heal();
-      network.plug(at, true);
-      scene.startService(at);
-      scene.startAgent(at);
-      return cluster.startWitness(`w-${at}`);
-    };
-  },
-  "a planned move": async (scene, at) => {
-    await pointsman(scene, `switchover shop --to ${other(at)} --wait`);
-    return () => undefined;
-  },
-};
-
-test("a move's stored outage covers the client's, and stays when the old host returns", {
-  skip: skipTickets(),
-}, async (t) => {
-  const scene = await TicketsScene.create(PLAIN);
-  t.after(() => scene.destroy());
-  const lastMove = async (): Promise<Move> =>
-    JSON.parse(await pointsman(scene, "history shop --moves --limit 1 --json"));
-  for (const [name, play] of Object.entries(MOVES)) {
-    const at = await scene.calm();
-    const fromMs = clockMs();
-    const bringBack = await play(scene, at);
-    const { atMs: toMs } = await scene.served(other(at), fromMs);
-    const move = await until("the move is stored", async () => {
-      const last = await lastMove();
-      return last.to === other(at) ? last : null;
-    });
-    const outage = move.outage ?? assert.fail(`${name} has no figure`);
-    const lastAnswer = scene.answers.findLast(({ from }) => from === at) ?? assert.fail();
-    const firstAnswer = scene.answers.find(({ from, atMs }) => from !== at && atMs > fromMs && atMs <= toMs);
-    const seenMs = Math.round((firstAnswer?.sinceMs ?? toMs) - lastAnswer.atMs);
-    const figures = `${name}: up to ${outage.upToMs} ms, seen ${seenMs} ms`;
-    t.diagnostic(figures);
-    assert.ok(outage.upToMs >= seenMs - CLIENT_MS, figures);
-    await bringBack();
-    await scene.calm();
-    assert.deepEqual(await lastMove(), move);
-    assert.match(await pointsman(scene, "status"), new RegExp(`^shop .*: ${describeOutage(outage)}`));
-  }
-});

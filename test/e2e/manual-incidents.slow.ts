@@ -116,7 +116,7 @@ async function noFailover(t: TestContext, scene: Scene): Promise<void> {
   await act(t, "a group on hold is forced over", async () => {
     await b.run("pointsman hold shop --reason forgotten");
     await webA.run("systemctl stop nginx");
-    await b.shows("explain shop", /site a is primary and down/);
+    await b.shows("explain shop", /the primary, a, is down/);
     await scene.explains("no-failover", /hold_blocks/);
     await b.shows("status", /NOT SERVED/);
     await pages.type(b, "diagnose", "status");
@@ -213,7 +213,7 @@ async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
     await b.shows("status", /leader w-/);
     await worker?.putBack(webB);
     await pages.type(webB, "by-hand", "addr del");
-    await b.shows("explain shop", /site a is primary and down/);
+    await b.shows("explain shop", /the primary, a, is down/);
     await pages.type(b, "diagnose", "status");
     await pages.type(b, "by-hand", "switchover");
     await b.run("pointsman resume shop");

@@ -122,9 +122,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
         );
 
         assert.deepEqual(eventsAt(pager).sort(), [`not_served ${GROUP}`, `switch_failed ${GROUP}`]);
-        const [outage, failure] = [/NOT SERVED/, /failover of shop to b \(epoch 2\) failed: .*promote/].map(
-          mailsWith,
-        );
+        const [outage, failure] = [/NOT SERVED/, /failover of shop to b failed: .*promote/].map(mailsWith);
         assert.deepEqual([outage?.length, failure?.length], [1, 1]);
         // On a busy machine, both may be due at once.
         for (const one of smtp.mails) {

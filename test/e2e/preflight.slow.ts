@@ -181,7 +181,7 @@ test("status names each broken means of a switch, and a failover does what it sa
     cli("switchover", "bind-frozen", "--to", "b"),
     cli("plan", "bind-verify-one", "--to", "b"),
   ]);
-  assert.match(status.stdout, /NOT READY: www\.bind-edited\.test has A 203\.0\.113\.9/);
+  assert.match(status.stdout, /! www\.bind-edited\.test has A 203\.0\.113\.9/);
   assert.match(refused.stderr, /REFUSED/);
   assert.equal((await cluster.group("w-b", "bind-frozen")).lastEpoch, 1, "no switch has begun");
   assert.match(

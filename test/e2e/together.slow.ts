@@ -290,7 +290,10 @@ test("drain-site and back with 20 groups, one of which cannot move", async (t) =
       assert.equal(stdout.match(/^ +\w+ +a +b +[\d.]+ m?s +up to [\d.]+ m?s +moved$/gm)?.length, 19);
       assert.match(stdout, /19 of 20 groups moved away from a\. It is under maintenance, but NOT empty/);
       assertOrder(journal());
-      assert.match((await run("status")).stdout, /site a has been under maintenance since .*new switches/);
+      assert.match(
+        (await run("status")).stdout,
+        /site a has been under maintenance since .*no group fails over to it/,
+      );
       const { group, standing } = (await client.explain({ group: "g1" })).report;
       assert.deepEqual([group.ticket.site, standing.code], ["b", "failback_waits"]);
 

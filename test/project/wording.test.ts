@@ -1,5 +1,5 @@
 /**
- * No behaviour may depend on the wording of our own messages, except in the two files below: rewording a message would
+ * No behaviour may depend on the wording of our own messages, except in the file below: rewording a message would
  * change it, and the compiler would not notice. Put the fact in a field beside the sentence instead.
  *
  * A pattern for another program's text, or for a file format, needs a line in foreign-patterns.txt.
@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 const SRC = fileURLToPath(new URL("../../../src", import.meta.url));
 
-const READERS = ["core/model/old-records.ts", "core/model/status/legacy-text.ts"];
+const READERS = ["core/model/old-records.ts"];
 
 const STRING = String.raw`"(?:\\.|[^"\\\n])*"|\x60(?:\\.|[^\x60\\\n])*\x60`;
 const REGEX = String.raw`(?<=(?:[(=,:!&|?\[]|return|=>)\s*)/(?![/*>])(?:\\.|\[(?:\\.|[^\]\\\n])*\]|[^/\\\n])+/`;
@@ -41,7 +41,7 @@ function searchesIn(source: string): string[] {
   return [...new Set([...phrases, ...inSentences])];
 }
 
-test("only two files search our own sentences", () => {
+test("only the reader of old records searches our own sentences", () => {
   const found = readdirSync(SRC, { recursive: true, encoding: "utf8" })
     .filter((path) => /\.tsx?$/.test(path) && !READERS.includes(path))
     .flatMap((path) => searchesIn(readFileSync(join(SRC, path), "utf8")).map((one) => `${path} ${one}`));

@@ -1,4 +1,5 @@
 /** A service that runs only at the primary, behind a check with `required: primary`. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchColdServices } from "../../sim/checks/cold-services.js";
@@ -10,8 +11,9 @@ import { renderExplanation } from "../../src/cli/render/explain.js";
 import type { GroupConfig, TargetConfig } from "../../src/core/model/config.js";
 import { movesOf } from "../../src/core/model/move.js";
 import { healthHistory } from "../../src/dashboard/server/health-history.js";
-import { findingsOf, isTroubled } from "../../src/text/findings.js";
+import { isTroubled } from "../../src/text/problems/find.js";
 import { renderStatus } from "../../src/text/status.js";
+import { findingsOf } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { type Edit, Scene, scenario, withGroups } from "./failsafe-fixture.js";
 

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterShape } from "../../sim/document.js";
 import { Violation } from "../../sim/violation.js";
-import { breakdownIn } from "../../src/core/model/status/legacy-text.js";
 import { DataScene, LOSS } from "./data-fixture.js";
 import { scenario, withGroups, withLease } from "./failsafe-fixture.js";
 import { seeds } from "./seeds.js";
@@ -44,7 +43,7 @@ function staysUp(scene: DataScene, forMs: number): void {
 
 function failsOver(scene: DataScene, withinMs: number, why: RegExp): void {
   scene.until("the failover is decided", () => scene.group()?.plan?.kind === "failover", withinMs);
-  assert.match(breakdownIn(scene.group()?.plan?.reason ?? "") ?? "", why);
+  assert.match(scene.group()?.plan?.reason ?? "", why);
   scene.settlesAt("b");
 }
 

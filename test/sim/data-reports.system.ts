@@ -62,7 +62,7 @@ scenario("a few transactions are reported once to all who heard the claim, whoev
 
   const transactions = scene.at("a").diverged?.transactions ?? assert.fail();
   assert.ok(transactions <= DISCARD_MAX);
-  const text = `correction to the switch of shop from a (epoch 2): the old primary had ${transactions} transactions that the new one lacks, probably never acknowledged, unless a session turned synchronous commit off. The rejoin of a sets this data aside in /lost`;
+  const text = `correction to the switch of shop from a: the old primary had ${transactions} transactions that the new one lacks, probably never acknowledged, unless a session turned synchronous commit off. The rejoin of a sets this data aside in /lost`;
   assert.deepEqual(scene.findings, [text]);
   assert.deepEqual(received.sort(), [`chat 1 ${text}`, `pager 1 ${text}`]);
   assert.deepEqual(scene.group()?.plan?.loss?.setAside, { transactions });

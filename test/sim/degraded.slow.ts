@@ -40,7 +40,7 @@ test("a hold stops the move", () => {
   const world = settled();
   ask(world, "hold");
   degrade(world, "a");
-  assert.match(hostStatusOf(world), /^hold_blocks: .*without the hold: switchover to b/);
+  assert.match(hostStatusOf(world), /^hold_blocks: .*the hold prevents a switchover to b/);
 });
 
 test("in mode `approve` the move waits for a person", () => {

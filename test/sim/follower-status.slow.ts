@@ -69,7 +69,7 @@ for (const shape of [{}, { smallParts: true }, { witnesses: 9 }]) {
     const { ask, loseA, assertAllSay } = scene(shape, "automatic");
     ask("hold");
     loseA();
-    assertAllSay(/hold_blocks: .*without the hold: failover to b/);
+    assertAllSay(/hold_blocks: .*the hold prevents a failover to b/);
   });
 
   test(`every witness says that the failover awaits approval: ${cluster}`, () => {
@@ -97,6 +97,6 @@ for (const shape of [{}, { smallParts: true }, { witnesses: 9 }]) {
   });
 
   test(`every witness says which site would be the first primary: ${cluster}`, () => {
-    scene(shape, "hold").assertAllSay(/hold_blocks: .*without the hold: initial to a/);
+    scene(shape, "hold").assertAllSay(/hold_blocks: .*the hold prevents a first switch to a/);
   });
 }

@@ -63,7 +63,7 @@ for (const [name, play] of Object.entries(CASES))
       world.run(10_000);
       scene.assertTight();
       const outage = moves().at(-1)?.outage ?? assert.fail();
-      assert.equal(outage.cacheMs, hasNames ? TTL_MS : undefined);
+      assert.equal(outage.ttlMs, hasNames ? TTL_MS : undefined);
 
       world.outside.set("shop/a/web", "up");
       if (!primary.isRunning) primary.start();
@@ -194,7 +194,7 @@ test("a rollback's figure includes the move that failed, and no caches if the na
   world.outside.hooks.delete("promote");
   world.run(5000);
   const [failed, rollback] = moves().slice(-2);
-  assert.deepEqual([failed?.outage, rollback?.to, rollback?.outage?.cacheMs], [undefined, "a", undefined]);
+  assert.deepEqual([failed?.outage, rollback?.to, rollback?.outage?.ttlMs], [undefined, "a", undefined]);
   scene.assertTight(1000);
 });
 
@@ -262,11 +262,11 @@ test("a TTL that was lowered counts until the caches have dropped it", async (co
     world.run(3000);
   }
   await scene.command(`switchover shop --to ${scene.report().group.ticket.site === "a" ? "b" : "a"} --wait`);
-  assert.ok((moves().at(-1)?.outage?.cacheMs ?? 0) > TTL_MS / 2);
+  assert.ok((moves().at(-1)?.outage?.ttlMs ?? 0) > TTL_MS / 2);
   scene.assertTight(1000);
   world.run(TTL_MS);
   await scene.command(`switchover shop --to ${scene.report().group.ticket.site === "a" ? "b" : "a"} --wait`);
-  assert.equal(moves().at(-1)?.outage?.cacheMs, 1000);
+  assert.equal(moves().at(-1)?.outage?.ttlMs, 1000);
 });
 
 test("a leader that takes over in mid-move counts from before its election", async (context) => {
@@ -293,7 +293,7 @@ test("a leader that was paused during the failure counts from its last good prob
   world.run(5000);
   const { kind, outage } = report().group.plan ?? assert.fail();
   assert.equal(kind, "failover");
-  assert.ok((outage?.upToMs ?? 0) >= 3000 + TTL_MS, JSON.stringify(outage));
+  assert.ok((outage?.upToMs ?? 0) >= 3000, JSON.stringify(outage));
 });
 
 test("a drain gives programs and people the stored figure", async (context) => {
@@ -301,28 +301,116 @@ test("a drain gives programs and people the stored figure", async (context) => {
   const { groups }: DrainResult = JSON.parse(await printed("drain-site a --json"));
   const outage = moves().at(-1)?.outage ?? assert.fail();
   assert.deepEqual([groups[0]?.outage, groups[0]?.outageMs], [outage, outage.upToMs]);
-  assert.match(await printed("drain-site a --back"), / up to 3\d s +moved\n/);
+  assert.match(await printed("drain-site a --back"), / up to \d+ ms +moved\n/);
 });
 
-const UNKNOWN: Record<string, (scene: Scene) => Promise<void>> = {
-  "the witnesses started during the outage": async (scene) => {
-    for (const process of scene.world.processes) scene.world.crash(process);
-    killService(scene);
-    scene.world.run(20_000);
-    for (const process of scene.world.processes) scene.world.start(process);
-  },
-  "only the other witnesses see the failure": async ({ world }) => {
-    for (const one of world.processes) if (!leads(one)) world.outside.set("shop/a/web", "refused", one.id);
-  },
-};
+test("a move has no figure if the witnesses started during the outage", async (context) => {
+  const scene = await begin(context);
+  for (const process of scene.world.processes) scene.world.crash(process);
+  killService(scene);
+  scene.world.run(20_000);
+  for (const process of scene.world.processes) scene.world.start(process);
+  scene.world.run(15_000);
+  const { kind, status, outage } = scene.moves().at(-1) ?? assert.fail();
+  assert.deepEqual([kind, status, outage], ["failover", "done", undefined]);
+  scene.turnTo(scene.world.processes.find(leads)?.id ?? assert.fail());
+  assert.doesNotMatch(await scene.printed("status"), /without service/);
+});
 
-for (const [name, play] of Object.entries(UNKNOWN))
-  test(`a move has no figure if ${name}`, async (context) => {
-    const scene = await begin(context);
-    await play(scene);
-    scene.world.run(15_000);
-    const { kind, status, outage } = scene.moves().at(-1) ?? assert.fail();
-    assert.deepEqual([kind, status, outage], ["failover", "done", undefined]);
-    scene.turnTo(scene.world.processes.find(leads)?.id ?? assert.fail());
-    assert.doesNotMatch(await scene.printed("status"), /without service/);
+test("the followers date a failure that the leader does not see", async (context) => {
+  const { world, moves, report } = await begin(context);
+  const failedAtMs = world.agenda.nowMs;
+  for (const one of world.processes) if (!leads(one)) world.outside.set("shop/a/web", "refused", one.id);
+  assert.ok(world.runUntil(() => report().group.ticket.site === "b", 15_000));
+  const lastedMs = world.agenda.nowMs - failedAtMs;
+  world.run(5000);
+  const { upToMs } = moves().at(-1)?.outage ?? assert.fail();
+  assert.ok(upToMs >= lastedMs && upToMs < lastedMs + 1000, `${upToMs} ms for ${lastedMs} ms`);
+});
+
+const waitsOf = ({ moves }: Scene) =>
+  Object.fromEntries(
+    moves()
+      .at(-1)
+      ?.outage?.waits?.map(({ on, ms }) => [on, Math.round(ms / 5000) * 5]) ?? [],
+  );
+
+for (const agents of [0, 1])
+  for (const stopsAtMs of [null, 4000])
+    test(`a drain hook counts ${stopsAtMs ? "from when it stops the service" : "for nothing"}: ${agents} agents`, async (context) => {
+      const scene = await begin(context, { agents, fence: true }, agents === 0);
+      const { world, moves } = scene;
+      world.outside.hookMs.set("drain", 800);
+      await scene.command("switchover shop --to b");
+      if (stopsAtMs !== null) killService(scene);
+      world.run(5000);
+      const { outage, startedAtMs, endedAtMs } = moves().at(-1) ?? assert.fail();
+      assert.ok(
+        (outage ?? assert.fail("no figure")).upToMs <= endedAtMs - startedAtMs - (stopsAtMs ? 200 : 500),
+      );
+      if (stopsAtMs !== null || agents > 0) scene.assertTight();
+    });
+
+for (const agents of [0, 1])
+  test(`a move that is stopped during its drain hook has interrupted nobody: ${agents} agents`, async (context) => {
+    const scene = await begin(context, { agents, fence: true }, agents === 0);
+    scene.world.outside.hookMs.set("drain", 900);
+    await scene.command("switchover shop --to b");
+    await scene.command("abort shop");
+    scene.world.run(5000);
+    const { kind, outage } = scene.moves().at(-1) ?? assert.fail();
+    assert.deepEqual([kind, outage], ["rollback", { upToMs: 0 }]);
   });
+
+for (const leader of ["w-b", "w-c"])
+  test(`a failover without a leader counts from the first failure, if ${leader} then leads`, async (context) => {
+    const scene = await begin(context);
+    const { world, page, moves } = scene;
+    for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
+    world.run(3000);
+    killService(scene);
+    world.run(30_000);
+    const loser = leader === "w-c" ? "w-b" : "w-c";
+    const mute = world.network.impose(loser, leader, { lateMs: 150 });
+    world.start(world.process("w-c"));
+    assert.ok(world.runUntil(() => world.processes.some(leads), 20_000));
+    mute();
+    if (!leads(world.process(leader))) await scene.command(`transfer ${leader}`);
+    assert.ok(world.runUntil(() => leads(world.process(leader)), 2000));
+    world.run(15_000);
+    scene.assertTight(1000);
+    assert.equal(waitsOf(scene)["leader"], 30);
+    const { move } = page(moves().at(-1)?.epoch).detail;
+    assert.match(move?.timing ?? "", /^3\d s from the first failure/);
+    assert.ok(move?.bars.some(({ text }) => text === "for a leader"));
+  });
+
+for (const [on, shape, line] of [
+  ["hold", {}, "resume shop"],
+  ["person", { approve: true }, "approve shop"],
+] as const)
+  test(`a move says that it waited for: ${on}`, async (context) => {
+    const scene = await begin(context, shape);
+    if (on === "hold") await scene.command("hold shop --reason wait");
+    scene.primary.powerOff();
+    scene.world.run(on === "hold" ? 11_000 : 2500);
+    await scene.command(line);
+    scene.world.run(5000);
+    const waits = scene.moves().at(-1)?.outage?.waits ?? [];
+    assert.deepEqual(
+      waits.map((one) => one.on).filter((one) => one !== "lease"),
+      ["detection", on],
+    );
+    assert.match(
+      await scene.printed("history shop --moves"),
+      on === "hold" ? /waited \S+ s for the end of a hold/ : /for a person/,
+    );
+  });
+
+test("the dialog estimates by the figures of earlier planned moves", async (context) => {
+  const scene = await begin(context);
+  assert.match(scene.page().detail.actions.moveEffect, /no earlier planned move/);
+  await scene.command("switchover shop --to b --wait");
+  const figure = describeOutage(scene.moves().at(-1)?.outage ?? assert.fail());
+  assert.ok(scene.page().detail.actions.moveEffect.startsWith(`Expect ${figure}`));
+});

@@ -23,7 +23,7 @@ test("an unmet expectation is reported with what happened instead", async () => 
     run.verdicts.map(({ ok }) => ok),
     [false, false],
   );
-  assert.match(run.verdicts[0]?.instead ?? "", /^failover to b began: site a is primary and down/);
+  assert.match(run.verdicts[0]?.instead ?? "", /^failover to b began: site a is down/);
   assert.match(run.verdicts[1]?.instead ?? "", /^b is primary at the end/);
 });
 

@@ -1,4 +1,5 @@
 /** What an operator is shown about a group with services. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -10,6 +11,7 @@ import { groupFacts } from "../../src/dashboard/server/group-facts.js";
 import { formatExpected } from "../../src/text/readiness.js";
 import { formatClients } from "../../src/text/service.js";
 import { goldenFile } from "../golden/built.js";
+import { alone } from "../text/problem-lines.js";
 import { Scene } from "./failsafe-fixture.js";
 
 const STOP_MS = 6000;
@@ -36,7 +38,10 @@ test("the wait for a silent site's services is in the estimates, and is explaine
   scene.host("a-1").kill();
   scene.untilFence();
   const report = reportOf(scene);
-  for (const text of [report.standing.message, groupFacts(report, [], scene.state.clusterTimeMs).detail])
+  for (const text of [
+    report.standing.message,
+    groupFacts(report, [], alone(scene.state.clusterTimeMs)).detail,
+  ])
     assert.match(text ?? "", /services of site a have to stop first; .* goes on 6(\.0)? s after/);
   assert.match(formatClients(report) ?? "", /^(interrupted|unknown)/);
   scene.movesTo("b");
@@ -74,5 +79,5 @@ test("a failover names what the agent has reported", () => {
   const scene = start();
   scene.host("a-1").setProcess("ended");
   scene.movesTo("b");
-  assert.match(scene.group()?.plan?.reason ?? "", /agent a-1 is seen down by .* \(the process has ended\)/);
+  assert.match(scene.group()?.plan?.reason ?? "", /agent a-1: the process has ended/);
 });

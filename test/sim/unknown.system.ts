@@ -1,10 +1,11 @@
 /** Faults that would first show in a failover: checks without a verdict, and disks that take no writes. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOTICED_MS } from "../../sim/checks/readiness.js";
 import type { Fault } from "../../sim/faults/faults.js";
 import { leads } from "../../sim/world.js";
-import { findingsOf } from "../../src/text/findings.js";
+import { findingsOf } from "../../src/text/summary.js";
 import { Scene, scenario } from "./failsafe-fixture.js";
 import { played } from "./readiness-fixture.js";
 

@@ -34,7 +34,7 @@ test("its end is reported as soon as it has lasted, without waiting for a renewa
       Math.abs((reportedMs ?? 0) - PROCESS_CONFIRM_MS) <= 2 * TICK_MS,
       `seed ${seed}: ${reportedMs} ms`,
     );
-    assert.match(plan()?.reason ?? "", /agent a-1 is seen down/);
+    assert.match(plan()?.reason ?? "", /agent a-1: /);
   }
 });
 

@@ -53,7 +53,7 @@ test("a refused newer configuration: each witness that has it says why, the log 
     return said;
   };
   assert.notEqual(leader(w), other);
-  assert.match(refusal() ?? "", /^site a has the ticket of shop: switch over/, "a follower knows it, too");
+  assert.match(refusal() ?? "", /^site a is the primary of shop: switch over/, "a follower knows it, too");
   w.request(leader(w), { kind: "transfer", to: other.id }, () => undefined);
   w.run(5000);
   assert.equal(leader(w), other);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { logIndex, witnessId } from "../../src/core/base/ids.js";
 import { evaluateGroup } from "../../src/core/health/health.js";
 import type { RecordedObservation, WitnessRecord } from "../../src/core/model/state.js";
-import { renderReach } from "../../src/text/reach.js";
+import { cutOf, describeCut, renderReach } from "../../src/text/reach.js";
 import { configOf, targetOf } from "../core/health/fixture.js";
 
 const CONFIG = configOf({ a: [targetOf("web")], b: [targetOf("web")] });
@@ -28,11 +28,12 @@ function rendered(views: string): string[] {
     }),
   );
   const byName = Object.fromEntries(records.map((record) => [record.witness, record]));
-  return renderReach(
-    CONFIG.groups.flatMap((group) => evaluateGroup(CONFIG, group, byName)),
-    records,
-    MEMBERS,
-  );
+  const sites = CONFIG.groups.flatMap((group) => evaluateGroup(CONFIG, group, byName));
+  const cut = cutOf(sites, records, MEMBERS);
+  return [
+    ...renderReach(sites, records, MEMBERS),
+    ...(cut === null ? [] : [Object.values(describeCut(cut)).join(". ")]),
+  ];
 }
 
 test("nothing is shown while every site answers, even with a refusal", () => {
@@ -54,13 +55,16 @@ test("the table has a row for each witness", () => {
 });
 
 for (const [views, ...meaning] of [
-  ["+- -+ ++", "only the link between a and b is cut; both are healthy"],
-  ["r- -+ r+", "only the link between a and b is cut"],
+  [
+    "+- -+ ++",
+    "the link between sites a and b is cut; both are healthy, so nothing moves. Repair the network between them",
+  ],
+  ["r- -+ r+", "the link between sites a and b is cut. Repair the network between them"],
   ["stale -+ -+", "site a has failed or is cut off: nothing there answers, and nothing is heard from w1"],
   ["++ -+ -+", "site a answers only from inside, although w1 can be heard: check its firewall and routes"],
   ["-+ -+ -+", "no witness reaches the services of site a: check their hosts"],
-  ["++ ++ --", "w3 reaches no other site, and the others do: check its own network"],
-  ["++ ++ +-", "only w3 does not reach site b: check the route and the firewall between them"],
+  ["++ ++ --", "only w3 does not reach sites a and b. Check its own network"],
+  ["++ ++ +-", "only w3 does not reach site b. Check the route and the firewall between them"],
   ["+- ++ -+"],
 ] as const)
   test(`${views}: ${meaning[0] ?? "no usual pattern"}`, () =>

@@ -1,4 +1,5 @@
 /** An outage leads every view, and a takeover is advised only where it helps. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { renderExplanation } from "../../src/cli/render/explain.js";
@@ -11,6 +12,7 @@ import { renderOverview, renderStatus } from "../../src/text/status.js";
 import { checkStatus } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { EXPLANATION, GROUP, LYON, NOW_MS, PARIS, STATUS } from "../witness/admin/samples.js";
+import { alone } from "./problem-lines.js";
 
 function clients(state: ClientStatus["state"]): Pick<GroupReport, "clients"> {
   return {
@@ -62,7 +64,7 @@ test("NOT SERVED comes first, even after a failover that worked, and before NO L
       assert.doesNotMatch(text, /failed over/);
     }
   }
-  const facts = groupFacts(UNSERVED, [], NOW_MS);
+  const facts = groupFacts(UNSERVED, [], alone(NOW_MS));
   const { title, headline } = answerOf({ warnings: [], witnesses: [] }, [facts]);
   assert.deepEqual(
     [title, headline, facts.row.withoutService],

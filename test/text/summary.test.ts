@@ -49,29 +49,39 @@ describe("status --check", () => {
   const revoked = { ...GROUP.group.ticket, status: "revoked" as const };
   const cases: readonly (readonly [string, GroupReport, number, RegExp])[] = [
     ["all is well", groupWith(), 0, /^primary shop: lyon$/],
-    ["on hold", groupWith({ mode: "hold", holdReason: "disk swap" }), 1, /^shop: on hold: disk swap$/],
+    ["on hold", groupWith({ mode: "hold", holdReason: "disk swap" }), 1, /^shop: on hold, .*: "disk swap"$/],
     ["another site is down", groupWith({}, { paris: "down" }), 1, /no site could take over: paris is down/],
-    ["a switch is running", groupWith({ plan: running }), 1, /failover to lyon has been running for 39 s/],
+    [
+      "a switch is running",
+      groupWith({ plan: running }),
+      1,
+      /failover from paris to lyon has been running for 39 s/,
+    ],
     ["nobody knows of the primary", groupWith({}, { lyon: "unknown" }), 1, /no majority knows whether lyon/],
     ["a site failed to take over", groupWith({ failedSites: [PARIS] }), 1, /paris failed to take over/],
     [
       "the primary is down and nothing moves",
       groupWith({}, { lyon: "down" }, stays),
       2,
-      /^shop: lyon is primary and down, and no site takes over \[no_candidate\]/,
+      /^shop: the primary, lyon, is down, and no site takes over \[no_candidate\]/,
     ],
     [
       "all sites are down",
       groupWith({}, { paris: "down", lyon: "down" }, stays),
       2,
-      /^shop: all sites are down/,
+      /^shop: check db at paris: DOWN.*; all sites are down/,
     ],
-    ["no site is primary", groupWith({ ticket: revoked }), 2, /^shop: no site is primary/],
+    [
+      "no site is primary",
+      groupWith({ ticket: revoked }, {}, { ...stays, message: "no site is fit" }),
+      2,
+      /^shop: no site is fit \[no_candidate\]; no site is primary$/,
+    ],
     [
       "a switch failed and left a hold",
       groupWith({ plan: failed, mode: "hold", holdReason: "it stopped" }),
       2,
-      /^shop: the failover to lyon failed: route failed \[dns_badsig\] \(and 1 more\)$/,
+      /^shop: the failover from paris to lyon failed 38 s ago: route failed \[dns_badsig\]: ns1 says so \(and 1 more\)$/,
     ],
     [
       "the names point elsewhere",
@@ -124,7 +134,7 @@ describe("status --check", () => {
     const other = groupWith({ id: "mail" }, { lyon: "down" }, stays);
     const { exit, message } = checkStatus(statusOf(groupWith({ mode: "hold" }), other));
     assert.equal(exit, 2);
-    assert.match(message, /^mail: lyon is primary and down.*\(and 1 more\)$/);
+    assert.match(message, /^mail: the primary, lyon, is down.*\(and 2 more\)$/);
   });
 });
 

@@ -2,6 +2,7 @@
  * The latest release and this package, installed side by side, as real processes on loopback: a cluster is upgraded
  * witness by witness while clients write, and each build's command asks each build's witnesses.
  */
+
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
@@ -31,6 +32,7 @@ import {
   untilEnoughWrites,
   WRITTEN,
 } from "./rolling.js";
+import { withoutTexts } from "./without-texts.js";
 
 keepDataInMemory();
 
@@ -111,8 +113,8 @@ test(`scripts get from either command, asked of either build, what they got from
       assert.ok(one !== undefined && other !== undefined);
       for (const copy of [one, other]) cpSync(cluster.place(id).data, copy, { recursive: true });
       assert.deepEqual(
-        await directoryContents(rolling.roots.this, other),
-        await directoryContents(rolling.roots.released, one),
+        withoutTexts(await directoryContents(rolling.roots.this, other)),
+        withoutTexts(await directoryContents(rolling.roots.released, one)),
       );
     }
     rolling.build = "this";

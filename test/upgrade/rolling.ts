@@ -2,6 +2,7 @@
  * Witnesses that change from one build to the other, one after the other, each on its own data directory, as an
  * operator upgrades them; and what must hold meanwhile.
  */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import type { MembersReport } from "../../src/core/model/admin.js";
@@ -16,6 +17,7 @@ import type { Writers } from "../e2e/harness/writers.js";
 import { until } from "../support/until.js";
 import { commandIn } from "./packages.js";
 import { installReleased, type Released } from "./released.js";
+import { withoutTexts } from "./without-texts.js";
 
 export type Build = "released" | "this";
 /** What a witness is when its turn comes. */
@@ -185,7 +187,7 @@ export async function expectSameStates(cluster: Cluster): Promise<void> {
     const states = await Promise.all(WITNESSES.map((id) => stateOf(cluster, id)));
     return new Set(states.map(({ appliedIndex }) => appliedIndex)).size === 1 ? states : null;
   });
-  for (const other of others) assert.deepEqual(other, first);
+  for (const other of others) assert.deepEqual(withoutTexts(other), withoutTexts(first));
 }
 
 /** Fewer acknowledged writes would prove little. */

@@ -2,6 +2,7 @@
  * Files that released builds wrote, stored in `samples/`, open whole in this one: equal identity, log, state and
  * epochs.
  */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { scratchDirectory } from "../support/directories.js";
 import { SAMPLE_PARTS } from "./contents.js";
 import { THIS } from "./packages.js";
 import { RELEASES, samplesOf } from "./released.js";
+import { withoutTexts } from "./without-texts.js";
 
 const TAR_BLOCK = 512;
 
@@ -26,6 +28,12 @@ function unpack(archive: string, directory: string): void {
   }
 }
 
+/** Only a witness's `state` is derived by this build. What is on disk is compared with its texts. */
+function comparable(contents: unknown): unknown {
+  const { state, diskId } = contents as { state?: unknown; diskId?: unknown };
+  return diskId === undefined ? contents : { ...(contents as object), state: withoutTexts(state) };
+}
+
 for (const release of Object.values(RELEASES)) {
   test(`the files that ${release.version} wrote open whole`, async (t) => {
     assert.ok(existsSync(samplesOf(release)), "the release has no samples: npm run golden -- samples");
@@ -37,9 +45,9 @@ for (const release of Object.values(RELEASES)) {
     assert.ok(contents.length >= 4);
     for (const [part, expected] of contents) {
       const { path, read } = SAMPLE_PARTS[part as keyof typeof SAMPLE_PARTS];
-      assert.deepEqual(await read(THIS, join(directory, path)), expected);
+      assert.deepEqual(comparable(await read(THIS, join(directory, path))), comparable(expected));
       // Opening may rewrite files.
-      assert.deepEqual(await read(THIS, join(directory, path)), expected);
+      assert.deepEqual(comparable(await read(THIS, join(directory, path))), comparable(expected));
     }
   });
 }

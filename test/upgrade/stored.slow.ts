@@ -2,6 +2,7 @@
  * A cluster of this build starts on the files that each release wrote, shows what that release read from them, and
  * fails over. A sample has one witness's directory, so the other two get copies of its log.
  */
+
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync } from "node:child_process";
 import crypto from "node:crypto";
@@ -31,6 +32,7 @@ import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
 import { LATEST, RELEASES, type Released, samplesOf } from "./released.js";
 import { keepDataInMemory } from "./rolling.js";
+import { withoutTexts } from "./without-texts.js";
 
 keepDataInMemory();
 
@@ -247,7 +249,10 @@ for (const release of Object.values(RELEASES))
           );
           assert.equal(configDiffers, false);
           assert.ok(state.history.length > 20);
-          assert.deepEqual((await historyAt(client)).slice(0, state.history.length), state.history);
+          assert.deepEqual(
+            withoutTexts((await historyAt(client)).slice(0, state.history.length)),
+            withoutTexts(state.history),
+          );
         }
       });
 

@@ -33,7 +33,13 @@ async function refusalOf(
   const findings = await tryHere(() => state, next, {
     witness: self.id,
     started: { config: FIRST, self },
-    rules: { refresh: async () => undefined, forbiddenIn: () => [], local: local.config },
+    rules: {
+      refresh: async () => undefined,
+      forbiddenIn: () => [],
+      ofSecret: () => null,
+      path: "",
+      local: local.config,
+    },
     prober: { run: () => assert.fail("no check is new") },
   });
   return refusalOfItems(itemsOf(state, next, new Map([[self.id, findings]])), despite);

@@ -31,7 +31,12 @@ function tryChecks(count: number, run: () => Promise<ProbeResult>) {
 function tryGroups(groups: readonly object[], run: () => Promise<ProbeResult>, state: State) {
   const tools = {
     witness: "w-a",
-    rules: { refresh: async () => undefined, forbiddenIn: () => [], local: { listen: {} } },
+    rules: {
+      refresh: async () => undefined,
+      forbiddenIn: () => [],
+      ofSecret: () => null,
+      local: { listen: {} },
+    },
     started: { config: before, self: before.witnesses[0] },
     prober: { run },
   } as unknown as TrialTools;

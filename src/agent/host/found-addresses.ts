@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupResources } from "../../config/host-config.js";
+import { SERVICES_FOUND } from "../../core/model/agents/agent.js";
 import { lookup } from "../../core/model/group.js";
-import { SERVICES_FOUND } from "../../core/model/status/legacy-text.js";
 import { Addresses } from "./addresses/addresses.js";
 import type { LinuxHost } from "./host.js";
 

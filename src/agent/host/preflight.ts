@@ -367,7 +367,7 @@ function rehearsalChecks(
       };
       const outcome = await runWithFacts(config, dryRun, order, signal);
       if (outcome.kind === "done" || !isDue()) return null;
-      const message = `the rehearsal of ${name} fails: ${describeFailure(outcome)}`;
+      const message = `the test run of hook ${name} fails: ${describeFailure(outcome)}`;
       // A time or a count in the output must not make it a new fault in each round.
       const isSame = fault?.message.replaceAll(/\d+/g, "") === message.replaceAll(/\d+/g, "");
       return isSame ? fault : { group, code: "rehearsal_failed", message, blocks: isPromote };

@@ -48,6 +48,11 @@ export function isNotStarted(status: number): boolean {
 /** `said`: an error code, or the message of a shell, whose line number is left out because it varies. */
 export function noTool(tool: Tool | "ss", said: string): HostError {
   const why = firstLine(said).replace(/^.*?\d+: (?:exec: )?/, "");
+  if (/^(EAGAIN|ENOMEM|EMFILE|ENFILE)$/.test(why))
+    return new HostError(
+      "hands_tool_failed",
+      `${tool} could not be started (${why}): the host has run out of processes, memory or open files`,
+    );
   return new HostError(
     "hands_no_tool",
     `${tool} could not be started (${why}): install the package ${TOOL_PACKAGES[tool === "ss" ? "ip" : tool]}, and make sure that PATH has its directory`,

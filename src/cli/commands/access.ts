@@ -4,7 +4,6 @@ import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
-import { asksForForce } from "../../core/model/status/legacy-text.js";
 import { certificatesIn, readTlsFile } from "../../io/tls/credentials.js";
 import { DAY_MS, readIdentity } from "../../io/tls/verify.js";
 import { columns } from "../../text/table.js";
@@ -103,7 +102,7 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
 
 /** Scripts know a missing `--force` as a usage error. */
 function asUsageError(error: Error): never {
-  throw asksForForce(error.message) ? usageError(error.message) : error;
+  throw (error as { readonly code?: string }).code === "invalid" ? usageError(error.message) : error;
 }
 
 /** Points out a misspelt name. */

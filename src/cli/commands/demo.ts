@@ -10,7 +10,6 @@ import { once } from "node:events";
 import type { Command } from "commander";
 import { fieldsOf } from "../../core/model/old-records.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { afterMove, reworded } from "../../core/model/status/legacy-text.js";
 import { messageOf } from "../../runtime/failure.js";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
@@ -171,15 +170,10 @@ function instructions(lab: Lab, cli: Cli): string {
   ].join("\n");
 }
 
-/**
- * Words an audit record as a notification would: the end of a failover becomes its outcome. The demo has two sites,
- * so a failover always leaves it without a standby.
- */
+/** The demo has two sites, so a failover always leaves it without a standby. */
 function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): AuditRecord {
   const decision = earlier.findLast(({ kind, epoch }) => kind === "decision" && epoch === record.epoch);
-  const { code, from, site: to } = decision === undefined ? {} : fieldsOf(decision);
-  if (record.kind !== "plan_done" || code !== "failover")
-    return { ...record, message: reworded(record.message) };
-  const outcome = `${record.group} failed over to ${to}${afterMove(reworded(record.message)) ?? ""}`;
-  return { ...record, message: `${outcome}. No standby until ${from} returns.` };
+  const { code, from } = decision === undefined ? {} : fieldsOf(decision);
+  if (record.kind !== "plan_done" || code !== "failover") return record;
+  return { ...record, message: `${record.message}. No standby until ${from} returns.` };
 }

@@ -19,21 +19,24 @@ export function registerExplain(program: Command, cli: Cli): void {
   const command = program
     .command("explain")
     .description("explain why a group stays or moves, and what would change that")
-    .addArgument(groupArgument());
-  withClientOptions(command).action(async (group: string, options: ClientOptions) => {
-    const { answer } = await ask(options, cli.note, async ({ request }, deadline) => {
-      const response = await request({ kind: "explain", group }, deadline.leftMs);
-      if (response.kind === "refused") return response;
-      const { explanation } = expectKind(response, "explain");
-      // The same witness's status adds the evidence behind each opinion; the explanation is valid without it.
-      const status = options.json ? null : await statusOf(request, group, deadline.leftMs);
-      return { explanation, status } satisfies ExplainResult;
-    });
-    const { explanation, status } = answer;
-    if (options.json) return cli.json(explanation);
-    if (status?.raft.outdated !== undefined) return cli.out(renderOutdated(status, cli.paint));
-    cli.out(renderExplanation(explanation, status, cli.paint));
-  });
+    .addArgument(groupArgument())
+    .option("-v, --verbose", "also show what each witness sees, and the last switch", false);
+  withClientOptions(command).action(
+    async (group: string, options: ClientOptions & { readonly verbose: boolean }) => {
+      const { answer } = await ask(options, cli.note, async ({ request }, deadline) => {
+        const response = await request({ kind: "explain", group }, deadline.leftMs);
+        if (response.kind === "refused") return response;
+        const { explanation } = expectKind(response, "explain");
+        // The same witness's status adds the evidence behind each opinion; the explanation is valid without it.
+        const status = options.json ? null : await statusOf(request, group, deadline.leftMs);
+        return { explanation, status } satisfies ExplainResult;
+      });
+      const { explanation, status } = answer;
+      if (options.json) return cli.json(explanation);
+      if (status?.raft.outdated !== undefined) return cli.out(renderOutdated(status, cli.paint));
+      cli.out(renderExplanation(explanation, status, cli.paint, options.verbose));
+    },
+  );
 }
 
 async function statusOf(

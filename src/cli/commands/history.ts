@@ -7,9 +7,9 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeLoss } from "../../core/model/database/text.js";
 import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
 import { fieldsOf } from "../../core/model/old-records.js";
+import { planName } from "../../core/model/plan-text.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { namesRequester, reworded } from "../../core/model/status/legacy-text.js";
-import { describeOutage } from "../../core/model/status/move-outage.js";
+import { describeAwaited, describeOutage } from "../../core/model/status/move-outage.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
 import { HISTORY_LIMIT_MAX, type HistoryQuery, type Place } from "../../protocol/admin/requests.js";
 import type { HistoryPage } from "../../protocol/admin/wire.js";
@@ -120,14 +120,14 @@ function parseLimit(text: string): number {
 /** The output of `--moves`: each move's time, kind, reason and steps, oldest first. */
 export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
   return printable(moves).flatMap((move, at) => {
-    const { kind, from, to, epoch, by, reason, endReason, steps } = move;
-    const who = namesRequester(move) ? "" : `, by ${by}`;
-    const what = reworded(`${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}${who}`);
+    const { kind, from, to, by, reason, endReason, steps } = move;
+    const what = `${planName(kind)} ${from ?? "(none)"} → ${to}, by ${by}`;
     return [
       ...(at === 0 ? [] : [""]),
       `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,
       `  because ${reason}`,
       ...(move.outage === undefined ? [] : [`  ${describeOutage(move.outage)}`]),
+      ...(move.outage?.waits ?? []).map((wait) => `  waited ${span(wait.ms)} for ${describeAwaited(wait)}`),
       ...(move.loss === undefined ? [] : [`  ${describeLoss(move.loss)}`]),
       ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
       ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),

@@ -1,7 +1,6 @@
 /** `pointsman join`: makes this machine the witness or agent that an invitation names. */
 import { isIPv6 } from "node:net";
 import { type Command, Option } from "commander";
-import { asSeenByJoiner } from "../../core/model/status/legacy-text.js";
 import { readHostPort } from "../../io/net/host-port.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { usageError } from "../exit-codes.js";
@@ -57,6 +56,6 @@ export function registerJoin(program: Command, cli: Cli): void {
             ? await (await import("../join/join-witness.js")).joinWitness(joiner, offer, options, cli)
             : await (await import("../join/join-agent.js")).joinAgent(joiner, offer, options, cli);
       if (options.json) cli.json({ name, joined: true, changed: offer !== null, notes });
-      else cli.out(asSeenByJoiner(notes.join("\n")));
+      else cli.out(notes.join("\n"));
     });
 }

@@ -3,6 +3,7 @@
  *
  * With many groups, it first requests all of them in brief, then the few that are shown in full.
  */
+
 import type { Command } from "commander";
 import type { AdminConnection } from "../../client/connection.js";
 import {
@@ -17,6 +18,8 @@ import type { Deadline } from "../../io/net/deadline.js";
 import { isGlob, isRefusal } from "../../protocol/admin/requests.js";
 import { renderOutdated } from "../../text/leaderless.js";
 import { FEW_GROUPS, overviewOf } from "../../text/overview.js";
+import { problemsOf } from "../../text/problems/find.js";
+import { problemsJson } from "../../text/problems/wording.js";
 import { isLed } from "../../text/service.js";
 import { renderShortStatus } from "../../text/short-status.js";
 import { renderOverview, renderStatus } from "../../text/status.js";
@@ -85,7 +88,8 @@ export function registerStatus(program: Command, cli: Cli): void {
       return isRefusal(details) ? details : { status, details };
     });
     const { status, details } = answer;
-    if (options.json) cli.json(status);
+    if (options.json)
+      cli.json({ ...status, problems: problemsJson(problemsOf(status), status.clusterTimeMs) });
     else if (status.raft.outdated !== undefined) cli.out(renderOutdated(status, cli.paint));
     else if (!options.verbose) cli.out(renderShortStatus(status, details, cli.paint));
     else if (status.selection?.brief) cli.out(renderOverview(status, details, cli.paint));

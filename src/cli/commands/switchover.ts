@@ -4,7 +4,6 @@
 import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { StatusReport, WriteRequest } from "../../core/model/admin.js";
-import { withoutStrayRemedy } from "../../core/model/status/legacy-text.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
@@ -132,8 +131,7 @@ async function vouch(status: StatusReport, group: string, { json }: WaitOptions,
   const strays = moving
     .flatMap(({ readiness }) => readiness.obstacles)
     .filter(({ code }) => code === "agent_stray");
-  // The rest of the message recommends this very command.
-  for (const message of new Set(strays.map((one) => withoutStrayRemedy(one.message))))
+  for (const message of new Set(strays.map((one) => one.message)))
     cli.note(`This covers a silent stray too: ${printable(message)}.`);
   const none = strays.length === 0 ? "none seems silent now" : "no other seems silent now";
   const now = silent.length === 0 ? none : `now: ${printable(listed(silent))}`;

@@ -1,7 +1,6 @@
 /** What each witness needs before it can use the secrets of a configuration that its trial has refused. Pure. */
 import { parseConfig } from "../../config/config.js";
 import { SERVICE_USER } from "../../config/service-user.js";
-import { isAboutSecret, namedLocalFile } from "../../core/model/status/legacy-text.js";
 import { type SecretUse, usesIn } from "../../io/allow/uses.js";
 import { shellWord } from "../../io/exec/shell-word.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
@@ -22,10 +21,11 @@ export function needsOf(document: string, { items }: Pick<ConfigTrial, "items">)
   const uses = read.kind === "refused" ? [] : usesIn(read.config).filter((use) => use.kind === "secret");
   const secrets = new Map(uses.map((use) => [`${use.place} ${use.destinations}`, use]));
   const needs = new Map<string, readonly string[]>();
-  for (const { witness, text } of printable(items.flatMap(({ results }) => results))) {
-    const local = namedLocalFile(text) ?? LOCAL_FILE;
+  for (const { witness, secrets: lacking = [], localFile: local = LOCAL_FILE } of printable(
+    items.flatMap(({ results }) => results),
+  )) {
     for (const use of secrets.values())
-      if (isAboutSecret(text, use.place))
+      if (lacking.includes(use.place))
         needs.set(witness, [...new Set(needs.get(witness)).add(lineFor(use, witness, local))]);
   }
   return [...needs].map(([witness, lines]) => ({ witness, lines }));

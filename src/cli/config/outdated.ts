@@ -6,11 +6,12 @@
  * the value that this version replaced. The texts that commands write name their own version (edit.ts), so they are
  * never taken for the operator's file.
  */
+
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import { readDocument } from "../../config/document.js";
+import { isAskedBy } from "../../core/model/asked-by.js";
 import { isObject } from "../../core/model/log/shape.js";
-import { isAskedBy } from "../../core/model/status/legacy-text.js";
 import type { ConfigReport } from "../../protocol/admin/wire-config.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { renderVersion } from "../render/config-change.js";

@@ -6,7 +6,6 @@
 import { fieldsOf } from "../../core/model/old-records.js";
 import { isNote } from "../../core/model/record.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { withoutPlan } from "../../core/model/status/legacy-text.js";
 import { wrap } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 
@@ -76,11 +75,11 @@ export class Narrator {
   }
 }
 
-/** A step's record names the whole plan; the reader has just seen that, so the step is enough. */
+/** Steps are indented below their plan. */
 function sentence(record: AuditRecord): string {
   const text = printable(record.message);
   if (record.kind !== "step_begun" && record.kind !== "step_finished") return text;
-  return `  ${withoutPlan(text)}`;
+  return `  ${text}`;
 }
 
 /** Observations of up or unknown targets arrive in bursts. */

@@ -73,9 +73,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   );
   if (epochs.size !== 1) throw new Error(`the switchover used ${epochs.size} epochs, expected 1`);
   phases.push(measure("switchover, leader killed in it", observer.records.slice(mark), askedAtMs, true));
-  say(
-    `  ${done.leader} leads now and finished the same switch (epoch ${done.epoch}): ${formatPhases(phases.at(-1))}.`,
-  );
+  say(`  ${done.leader} leads now and finished the same switch: ${formatPhases(phases.at(-1))}.`);
 
   say("5 of 5: the killed witness comes back and catches up.");
   await lab.startWitness(leader);

@@ -4,12 +4,14 @@
  * The cluster remembers that the site is under maintenance and which groups were there. After an interruption the
  * command can therefore be run again, even from another machine, and continues with the remaining groups.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { runningPlan } from "../../core/model/group.js";
 import { outageMsOf } from "../../core/model/move.js";
+import { planName } from "../../core/model/plan-text.js";
 import { describeOutage } from "../../core/model/status/move-outage.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { costLines, costsOfSite } from "../../text/absence.js";
@@ -130,7 +132,7 @@ async function statusAtRest(
       .map(({ group }) => runningPlan(group))
       .find((one) => one?.from === site || one?.to === site);
     if (plan == null || options.dryRun || deadline.leftMs === 0 || cli.interrupted.aborted) return status;
-    cli.progress(`waiting for the ${plan.kind} of ${plan.group} to ${plan.to}`);
+    cli.progress(`waiting for the ${planName(plan.kind)} of ${plan.group} to ${plan.to}`);
   }
 }
 

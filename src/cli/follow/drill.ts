@@ -213,7 +213,7 @@ class Drill {
   async #follow(accepted: AcceptedResponse, from: string, to: string): Promise<DrillMove> {
     const group = this.#group;
     const { waitTimeout } = this.#options;
-    this.#say(`moving ${group} from ${from} to ${to} (epoch ${accepted.epoch})`);
+    this.#say(`moving ${group} from ${from} to ${to}`);
     const onProgress = (plan: Plan, nowMs: number): void => {
       const step = currentStep(plan)?.step;
       if (step !== undefined) this.#cli.progress(`${step}, after ${span(nowMs - plan.startedAtMs)}`);

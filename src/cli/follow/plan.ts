@@ -68,7 +68,7 @@ async function waitForPlan(
     client.waitForSwitch(group, accepted, { timeoutMs: options.waitTimeout, onProgress }),
   ).catch((error: unknown) => {
     if (!(error instanceof CliError) || error.code !== "still_running") throw error;
-    const message = `the ${what} (epoch ${accepted.epoch}) has not ended after ${span(options.waitTimeout)}, and is still running. To follow it: pointsman watch ${group}`;
+    const message = `the ${what} has not ended after ${span(options.waitTimeout)}, and is still running. To follow it: pointsman watch ${group}`;
     throw new CliError(error.exit, error.code, message, error.facts);
   });
   if (result.isHeld)

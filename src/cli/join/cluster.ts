@@ -50,8 +50,14 @@ export interface Newcomer {
   inUse(): Promise<string | null>;
   /** What it is still waiting for; null: it has joined. */
   complete(host: string): Promise<string | null>;
-  /** The result, then what to do next. */
-  summary(host: string): Promise<readonly string[]>;
+  summary(host: string): Promise<Summary>;
+}
+
+export interface Summary {
+  readonly result: string;
+  readonly remarks: readonly string[];
+  /** The command to run next on the inviting machine. */
+  readonly next: string | null;
 }
 
 export interface View {

@@ -16,7 +16,15 @@ import { shellWord } from "../../io/exec/shell-word.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { agentFence } from "../setup/guided-file.js";
-import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
+import {
+  type Cluster,
+  type InviteOptions,
+  type Newcomer,
+  type Summary,
+  type View,
+  viewOf,
+  votersIn,
+} from "./cluster.js";
 import { joinError } from "./codes.js";
 import { describeGuarded, guardedOf, type Wishes } from "./guarded.js";
 import { checkedOn, knownPorts, unequalFences } from "./known-ports.js";
@@ -154,11 +162,13 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
           .catch(() => undefined);
       return `${status.witness} has not heard from agent ${name}`;
     },
-    summary: async (host) => [
-      `Agent ${name} ${isFurther ? `has taken ${group.id}` : isRunning ? "is updated" : "has joined"} at ${host}.`,
-      ...unequalFences(await client.status(), group.id, name),
-      ...(options.isPartOfAdd ? [] : nextSteps(await viewOf(client), group.id, options)),
-    ],
+    summary: async (host) => {
+      const result = `Agent ${name} ${isFurther ? `has taken ${group.id}` : isRunning ? "is updated" : "has joined"} at ${host}.`;
+      const fences = unequalFences(await client.status(), group.id, name);
+      if (options.isPartOfAdd) return { result, remarks: fences, next: null };
+      const { remarks, next } = nextSteps(await viewOf(client), group.id, options);
+      return { result, remarks: [...fences, ...remarks], next };
+    },
   };
 }
 
@@ -295,12 +305,12 @@ function nextSteps(
   { config, status }: View,
   id: string,
   { group: named, virtualAddress, ports, units }: AgentOptions,
-): string[] {
+): Omit<Summary, "result"> {
   const group = findGroup(config, id);
   const bare = group?.sites.find(({ site }) =>
     agentsAt(group, site).some((one) => !isHeard(status, one, id)),
   );
-  if (bare === undefined) return ["Next: pointsman status"];
+  if (bare === undefined) return { remarks: [], next: "pointsman status" };
   const words = [
     named,
     `--site ${bare.site}`,
@@ -308,10 +318,10 @@ function nextSteps(
     ports && `--ports ${ports.map(formatPort).join()}`,
     units && `--units ${shellWord(units.join())}`,
   ];
-  return [
-    `${id} cannot fail over until every agent of site ${bare.site} runs.`,
-    `Next: pointsman invite agent ${words.filter(Boolean).join(" ")}`,
-  ];
+  return {
+    remarks: [`${id} cannot fail over until every agent of site ${bare.site} runs.`],
+    next: `pointsman invite agent ${words.filter(Boolean).join(" ")}`,
+  };
 }
 
 function isFirstSite({ groups }: StatusReport, group: GroupConfig, own: SiteId): boolean {

@@ -12,7 +12,15 @@ import { setAlone } from "../config/set-alone.js";
 import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { updateFounderFile } from "../setup/founder-file.js";
 import { entryOf, hostOf, movedTo } from "./addresses.js";
-import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
+import {
+  type Cluster,
+  type InviteOptions,
+  type Newcomer,
+  type Summary,
+  type View,
+  viewOf,
+  votersIn,
+} from "./cluster.js";
 import { joinError } from "./codes.js";
 import type { WitnessOffer } from "./messages.js";
 
@@ -214,10 +222,10 @@ function summaryOf(
   { id, peers, dns }: WitnessConfig,
   remarks: readonly string[],
   former?: WitnessConfig,
-): string[] {
+): Summary {
   const { length } = config.witnesses;
   const host = hostOf(peers[0]);
-  const lines = [`${id} has joined at ${host}. ${length} witnesses vote.`, ...remarks];
+  const lines = [...remarks];
   if (!samePeers(former?.peers ?? [], peers)) {
     const change = former === undefined ? `add ${host}` : `replace ${hostOf(former.peers[0])} with ${host}`;
     if (status.agents.length > 0)
@@ -235,5 +243,9 @@ function summaryOf(
       : config.notify === undefined && former === undefined
         ? "notify add mail ADDRESS --server HOST"
         : "status";
-  return [...lines, `Next: pointsman ${next}`];
+  return {
+    result: `${id} has joined at ${host}. ${length} witnesses vote.`,
+    remarks: lines,
+    next: `pointsman ${next}`,
+  };
 }

@@ -75,7 +75,8 @@ class Inviter {
   #issued: { readonly host: string; readonly certificate: X509Certificate } | null = null;
   #mayBeAdmitted = false;
   #isAdmitted = false;
-  #notes: readonly string[] | null = null;
+  /** For this machine, and for the one that has joined. */
+  #notes: Record<"here" | "there", readonly string[]> | null = null;
 
   constructor(client: AdminClient, newcomer: Newcomer, token: Token, options: InviteOptions, cli: Cli) {
     this.name = `${newcomer.kind}/${newcomer.name}`;
@@ -115,7 +116,7 @@ class Inviter {
       isCutOff = next instanceof AdminError;
     }
     await work;
-    if (this.#notes !== null) return this.#notes;
+    if (this.#notes !== null) return this.#notes.here;
     const given = this.#given();
     const tell = (lines: readonly string[]): void => {
       for (const line of printable(lines)) this.#cli.note(line);
@@ -184,7 +185,7 @@ class Inviter {
     if (Date.now() > this.#token.expiresWallMs) throw joinError("invitation_expired");
     const newcomer = this.#newcomer;
     if (step === "offer") return newcomer.offer();
-    if (this.#notes !== null && step === "finish") return { waiting: null, notes: this.#notes };
+    if (this.#notes !== null && step === "finish") return { waiting: null, notes: this.#notes.there };
     if (step === "certify" || step === "database") {
       if (newcomer.needsFormerKey && keyHash(key) !== this.#formerKey)
         throw joinError(
@@ -223,11 +224,12 @@ class Inviter {
   async #finish(host: string, certificate: X509Certificate): Promise<Answers["finish"]> {
     const waiting = await this.#newcomer.complete(host);
     if (waiting !== null) return { waiting, notes: [] };
-    const [result = "", ...next] = await this.#newcomer.summary(host);
-    const notes = [result, ...(this.#hasFormer() ? await this.#revokeBefore(certificate) : []), ...next];
+    const { result, remarks, next } = await this.#newcomer.summary(host);
+    const notes = [result, ...(this.#hasFormer() ? await this.#revokeBefore(certificate) : []), ...remarks];
     await this.#record("joined", host);
-    this.#notes = notes;
-    return { waiting, notes };
+    const withNext = (label: string): string[] => (next === null ? notes : [...notes, `${label}: ${next}`]);
+    this.#notes = { here: withNext("Next"), there: withNext("Next, where you ran `invite`") };
+    return { waiting, notes: this.#notes.there };
   }
 
   /** Not forced, so the witness refuses unless it has seen the new certificate in use. */

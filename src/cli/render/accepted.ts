@@ -1,6 +1,5 @@
-/** The response to a write: what was decided, and its log index. */
+/** The response to a write. */
 
-import { namesEpoch, reworded } from "../../core/model/status/legacy-text.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { type Cli, printable } from "../../text/terminal.js";
 
@@ -10,7 +9,6 @@ export function printAccepted(
   { json }: { readonly json: boolean },
   cli: Cli,
 ): void {
-  if (json) return cli.json({ index, epoch, message });
-  const isNamed = epoch === null || namesEpoch(message, epoch);
-  cli.out(`${reworded(printable(message))} (log index ${index}${isNamed ? "" : `, epoch ${epoch}`})`);
+  if (json) cli.json({ index, epoch, message });
+  else cli.out(printable(message));
 }

@@ -5,7 +5,6 @@
 
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
-import { reworded } from "../../core/model/status/legacy-text.js";
 import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
 import { lastLed, renderOutdated } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
@@ -34,7 +33,7 @@ export function renderAgents(report: StatusReport, paint: Paint): string {
         `agent ${agent} only changes balancers; ${status.witness} heard it ${span(ageMs)} ago`,
     ),
   ];
-  return reworded(lines.join("\n"));
+  return lines.join("\n");
 }
 
 function groupLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
@@ -46,9 +45,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
   const head = [
     `GROUP ${paint.bold(id)}`,
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}`,
-    isObserved
-      ? "OBSERVING"
-      : `epoch ${ticket.epoch}${hasLeader && ticket.status === "held" ? ` ${since}` : ""}`,
+    ...(isObserved ? ["OBSERVING"] : hasLeader && ticket.status === "held" ? [since] : []),
     ...(lease === undefined ? [] : [`lease ${span(lease.leaseMs)}`]),
     ...(lease?.stopMs === undefined ? [] : [`stop ${span(lease.stopMs)}`]),
     paint.dim(`answered by ${status.witness}`),
@@ -115,7 +112,7 @@ function gateCell(heard: AgentHeard | undefined, group: string, witness: string,
     return { text: `${witness} does not hear it`, paint: paint.yellow };
   const services = gate.running === undefined ? "" : `, services ${gate.running ? "may run" : "stopped"}`;
   const idle = gate.ungated === true ? "not in use: traffic may pass" : "shut";
-  const state = gate.serving === null ? idle + services : `open, epoch ${gate.serving}`;
+  const state = gate.serving === null ? idle + services : "open";
   if (heard.ageMs >= AGENT_OLD_MS)
     return { text: `unknown (was ${state}, ${span(heard.ageMs)} ago)`, paint: paint.yellow };
   return gate.serving === null ? { text: state } : { text: state, paint: paint.green };

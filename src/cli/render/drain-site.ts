@@ -1,6 +1,6 @@
 /** The report of `pointsman drain-site`. */
 
-import { formatBound, type MoveOutage } from "../../core/model/status/move-outage.js";
+import { figuresOf, formatBound, type MoveOutage } from "../../core/model/status/move-outage.js";
 import type { Cost } from "../../text/absence.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
@@ -61,7 +61,7 @@ export function renderDrain(result: DrainResult, paint: Paint): string {
       from ?? "-",
       to ?? "-",
       time(tookMs),
-      outage === undefined ? noFigure : `up to ${formatBound(outage.upToMs)}`,
+      outage === undefined ? noFigure : `up to ${formatBound(figuresOf(outage).upToMs)}`,
       { text, paint: problem === null ? paint.green : paint.red },
     ];
   });

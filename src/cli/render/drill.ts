@@ -2,7 +2,7 @@
 import { rollbackOwed, runningPlan } from "../../core/model/group.js";
 import type { Move } from "../../core/model/move.js";
 import type { GroupState } from "../../core/model/state.js";
-import { formatBound } from "../../core/model/status/move-outage.js";
+import { figuresOf, formatBound } from "../../core/model/status/move-outage.js";
 import type { Obstacle, Readiness } from "../../core/model/status/readiness.js";
 import { STEP_ORDER, type StepName } from "../../core/model/step.js";
 import { renderReadiness } from "../../text/readiness.js";
@@ -57,7 +57,7 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     [
       "without service",
       ...moves.map(({ outage }) => ({
-        text: outage === undefined ? "unknown" : `up to ${formatBound(outage.upToMs)}`,
+        text: outage === undefined ? "unknown" : `up to ${formatBound(figuresOf(outage).upToMs)}`,
         paint: paint.bold,
       })),
     ],

@@ -1,117 +1,139 @@
 /**
- * The output of `pointsman explain GROUP`: why the group stays or moves.
- *
- * It has four parts: the current decision and its reason; what each witness sees, by target; what would have to change;
- * and the latest records. The decision's evidence is not repeated, as it is what the witnesses see. The same witness's
- * status, if available, adds the evidence behind each opinion and distinguishes stale from abstaining witnesses.
+ * The output of `pointsman explain GROUP`: the group's problems with their symptoms, why it stays or moves, what would
+ * have to change, and the latest records. `--verbose` adds what each witness sees, and the last plan.
  */
-import type { Explanation, StatusReport } from "../../core/model/admin.js";
+
+import type { Explanation, GroupReport, StatusReport } from "../../core/model/admin.js";
 import { type SiteVerdict, shownSinceMs, type TargetVerdict } from "../../core/model/observation.js";
 import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { WitnessRecord } from "../../core/model/state.js";
-import { reworded, withoutHoldReason } from "../../core/model/status/legacy-text.js";
-import { SEE_STATUS } from "../../text/leaderless.js";
+import { primaryOf } from "../../core/model/status/diagnose.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { renderPlan } from "../../text/plan.js";
+import { groupProblems } from "../../text/problems/find.js";
+import {
+  isRoot,
+  type Problem,
+  type ProblemCode,
+  problem,
+  surroundingsOf,
+} from "../../text/problems/problem.js";
+import { lineOf } from "../../text/problems/wording.js";
 import { renderReach } from "../../text/reach.js";
 import { renderOutage, renderReadiness } from "../../text/readiness.js";
 import { renderRecords } from "../../text/record.js";
-import { isLed, notServedOf } from "../../text/service.js";
-import {
-  clientLines,
-  formatFence,
-  formatPolicyStatus,
-  formatPrimary,
-  renderStatus,
-} from "../../text/status.js";
+import { isLed, notServedOf, SEE_STATUS } from "../../text/service.js";
+import { problemLine, renderShortStatus } from "../../text/short-status.js";
+import { clientLines, formatFence, formatPrimary, renderStatus } from "../../text/status.js";
 import { indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
-import { groupWarnings, refusedConfigWarning } from "../../text/warnings.js";
 import { listed, span } from "../../text/words.js";
 
-/** The whole answer. `status`: of the same witness, or null. */
+/** The whole answer. `statusReport`: of the same witness, with the evidence behind each opinion; or null. */
 export function renderExplanation(
   answer: Explanation,
   statusReport: StatusReport | null,
   paint: Paint,
+  isVerbose = false,
 ): string {
-  const explanation = printable(answer);
+  const { report, recent, missing, asOfIndex, configRefusal } = printable(answer);
   const status = printable(statusReport);
-  const { report } = explanation;
-  const { group, standing } = report;
-  const nowMs = status?.clusterTimeMs ?? null;
-  const title = (text: string) => paint.bold(text);
-  const recent = renderRecords(explanation.recent.slice(-RECENT), { details: false, paint });
-  const records = [
-    "",
-    title(`Latest records (all, with evidence: pointsman history ${group.id} --details)`),
-    ...(recent.length === 0 ? ["  none"] : indent(recent, 2)),
-  ];
+  const { group, standing, readiness } = report;
+  const section = (title: string, lines: readonly string[]): string[] =>
+    lines.length === 0 ? [] : ["", paint.bold(title), ...indent([...lines], 2)];
+  const latest = isVerbose
+    ? recent.slice(-RECENT.verbose)
+    : recent.filter(({ kind }) => kind !== "observation" && !kind.startsWith("step_")).slice(-RECENT.short);
+  const records = section(
+    `Latest records (all, with evidence: pointsman history ${group.id} --details)`,
+    renderRecords(latest, { details: false, paint }),
+  );
   // Without a leader, the reasons are old and none of them will be acted on.
-  if (status !== null && !isLed(status))
-    return [renderStatus({ ...status, groups: [report] }, paint), ...records].join("\n");
+  if (status !== null && !isLed(status)) {
+    const own = { ...status, groups: [report] };
+    return [isVerbose ? renderStatus(own, paint) : renderShortStatus(own, own, paint), ...records].join("\n");
+  }
+  const around =
+    status === null
+      ? { nowMs: recent.at(-1)?.atMs ?? 0, witnesses: [], members: [], agentsOf: () => [] }
+      : surroundingsOf(status);
+  const { nowMs } = around;
+  const refused =
+    configRefusal === null ? [] : [problem("config_refused", "warning", { message: configRefusal })];
+  const problems = [...groupProblems(report, around), ...refused];
   const unserved = notServedOf(report);
-  const warnings = groupWarnings(report, nowMs);
-  if (report.ownProbes !== undefined)
-    warnings.unshift(`this witness hears no leader, so what follows is old. ${SEE_STATUS}`);
-  const { configRefusal } = explanation;
-  if (configRefusal !== null) warnings.push(refusedConfigWarning(configRefusal));
-
-  const lines = [
-    ...(unserved === null ? [] : [paint.red(`${group.id} is ${unserved.verdict}: ${unserved.evidence}`), ""]),
-    `${title(`Group ${group.id}`)}   ${formatPrimary(report, paint)}   epoch ${group.ticket.epoch}   ${group.mode}   ${formatFence(report, paint)}   ${paint.dim(`as of log ${explanation.asOfIndex}`)}`,
-    ...clientLines(report, paint),
-    ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
-    "",
-    title(HEADING[standing.action] ?? `Why: ${standing.action}`),
-    `  ${formatPolicyStatus(report)} ${paint.dim(`[${standing.code}]`)}`,
+  const fields = [
+    paint.bold(`Group ${group.id}`),
+    formatPrimary(report, paint),
+    group.mode,
+    formatFence(report, paint),
+    ...(isVerbose ? [`epoch ${group.ticket.epoch}`, paint.dim(`as of log ${asOfIndex}`)] : []),
   ];
-  const { readiness } = report;
-  const outage =
-    readiness.outage === null ? [] : renderOutage(readiness.outage, report.group.ticket.lease?.stopMs);
-  lines.push(
-    "",
-    title("If the primary failed now"),
-    ...indent([...renderReadiness(readiness, paint, standing.message), ...outage], 2),
-  );
-  if (group.plan !== null && nowMs !== null) {
-    lines.push("", title(group.plan.status === "running" ? "The plan under way" : "The last plan"));
-    lines.push(
-      ...indent(renderPlan(group.plan, nowMs, paint, [...warnings, standing.message].join("\n")), 2),
-    );
-  }
-  lines.push("", title("What the witnesses see"));
-  for (const site of report.sites) {
-    lines.push(
-      `  ${formatSite(site, site.site === group.ticket.site && group.ticket.status === "held", nowMs)}`,
-    );
-    for (const target of site.targets) {
-      lines.push(...indent(formatTarget(target, status?.witnesses ?? null, paint), 4));
-    }
-  }
-  const reach = renderReach(
-    report.sites,
-    status?.witnesses ?? [],
-    status?.members.map(({ member }) => member) ?? [],
-  );
-  if (reach.length > 0)
-    lines.push(
-      "",
-      title("Who reaches which site, as of each witness's last change of opinion"),
-      ...indent(reach, 2),
-    );
-  lines.push("", title("What would have to change"));
-  const missing = explanation.missing.map((line) => withoutHoldReason(report.group, line));
-  lines.push(
-    ...(missing.length === 0
-      ? ["  nothing: the group is about to move"]
-      : missing.map((line) => `  - ${line}`)),
-  );
-  return reworded([...lines, ...records].join("\n"));
+  const isNotReady = problems.some(({ code }) => code === "not_ready");
+  const isStated = problems.some(({ code }) => code === "not_moving" || code === "about_to_move");
+  const outage = readiness.outage === null ? [] : renderOutage(readiness.outage, group.ticket.lease?.stopMs);
+  const forecast = renderReadiness({ ...readiness, warnings: [] }, paint, standing.message);
+  const isShown = group.plan !== null && (isVerbose || group.plan.status !== "done");
+  return [
+    ...(unserved === null ? [] : [paint.red(`${group.id} is ${unserved.verdict}: ${unserved.evidence}`), ""]),
+    fields.join("   "),
+    ...clientLines(report, paint),
+    ...(report.ownProbes === undefined
+      ? []
+      : [paint.yellow(`! this witness hears no leader, so what follows is old. ${SEE_STATUS}`)]),
+    ...problemTree(
+      problems.filter(({ code }) => !IN_OTHER_LINES.includes(code) && !(code === "no_standby" && isNotReady)),
+      nowMs,
+      paint,
+    ),
+    ...section(
+      HEADING[standing.action] ?? `Why: ${standing.action}`,
+      isStated ? [] : [`${standing.message} ${paint.dim(`[${standing.code}]`)}`],
+    ),
+    ...section(
+      "If the primary failed now",
+      isVerbose || readiness.state === "ready" ? [...forecast, ...outage] : [],
+    ),
+    ...section(
+      group.plan?.status === "running" ? "The plan under way" : "The last plan",
+      isShown && group.plan !== null ? renderPlan(group.plan, nowMs, paint, isVerbose) : [],
+    ),
+    ...section("What the witnesses see", isVerbose ? viewLines(report, status, paint) : []),
+    ...section(
+      "Who reaches which site, as of each witness's last change of opinion",
+      isVerbose ? renderReach(report.sites, around.witnesses, around.members) : [],
+    ),
+    ...section(
+      "What would have to change",
+      missing.length === 0 ? ["nothing: the group is about to move"] : missing.map((line) => `- ${line}`),
+    ),
+    ...records,
+  ].join("\n");
 }
 
 /** Number of recent records shown; `history` has the rest. */
-const RECENT = 10;
+const RECENT = { short: 5, verbose: 10 };
+const IN_OTHER_LINES: readonly ProblemCode[] = ["not_served", "not_known_served"];
+
+/** Each cause, with its symptoms below it. */
+function problemTree(problems: readonly Problem[], nowMs: number, paint: Paint): string[] {
+  return problems
+    .filter(isRoot)
+    .flatMap((root) => [
+      problemLine(root, { clusterTimeMs: nowMs }, paint),
+      ...problems.filter(({ causedBy }) => causedBy === root).map((one) => `    ${lineOf(one, nowMs)}`),
+    ]);
+}
+
+function viewLines(report: GroupReport, status: StatusReport | null, paint: Paint): string[] {
+  return report.sites.flatMap((site) => [
+    formatSite(site, site.site === primaryOf(report), status?.clusterTimeMs ?? null),
+    ...indent(
+      site.targets.flatMap((target) => formatTarget(target, status?.witnesses ?? null, paint)),
+      2,
+    ),
+  ]);
+}
 
 const HEADING = {
   stay: "Why it stays",
@@ -160,7 +182,7 @@ function formatVerdict(target: TargetVerdict, witnesses: readonly WitnessRecord[
     const record = witnesses?.find((candidate) => candidate.witness === witness);
     if (record === undefined) parts.push(`${witness} does not know`);
     else if (record.stale) parts.push(`nothing was heard from ${witness}`);
-    else if (record.abstaining) parts.push(`${witness} abstains`);
+    else if (record.abstaining) parts.push(`${witness} was paused`);
     else parts.push(`${witness} does not know yet`);
   }
   const words = parts.join("; ");

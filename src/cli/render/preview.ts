@@ -1,7 +1,7 @@
 /** The output of `pointsman plan`: a table of the steps, their total, and whether the switchover would start. */
 import type { PlanPreview, SharePreview } from "../../core/model/admin.js";
-import { SEE_STATUS } from "../../text/leaderless.js";
 import { renderReadiness } from "../../text/readiness.js";
+import { SEE_STATUS } from "../../text/service.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { span } from "../../text/words.js";

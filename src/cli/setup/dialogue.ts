@@ -6,7 +6,6 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { parseConfig } from "../../config/config.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { namesEpochRecord } from "../../core/model/status/legacy-text.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
 import { printableLine } from "../../io/log/printable.js";
 import { hostPortOf } from "../../io/net/host-port.js";
@@ -369,7 +368,10 @@ async function preflight({ move, say }: Talk, sites: readonly Site[], route: Set
   );
   const faults = [...found.values()].flat().filter(({ stops }) => stops !== "nobody");
   const fatal = faults.find(({ step }) => step === "route");
-  if (fatal?.code === "stale_epoch" || (fatal?.code === "foreign_change" && namesEpochRecord(fatal)))
+  if (
+    fatal?.code === "stale_epoch" ||
+    (fatal?.code === "foreign_change" && !fatal.isMisdirected && fatal.site === null)
+  )
     throw usage(
       `another cluster has managed ${move}, or it has left this one. If no cluster manages it any more, delete the record _pointsman.${move} TXT`,
     );

@@ -26,7 +26,6 @@ import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } fro
 import { type ClusterConfig, isRequiredOfPrimary, type TargetKey, targetKey } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
-import { formatMs } from "./evidence-text.js";
 import { quickSilenceOf } from "./quick-silence.js";
 import type { HeardTimes } from "./unheard.js";
 
@@ -227,15 +226,18 @@ export class AgentWatch {
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
-        groups: heldGroups(report).map(({ group, serving, trouble, running, ungated, ports, data }) => ({
-          group,
-          serving,
-          trouble,
-          ...(running === undefined ? {} : { running }),
-          ...(ungated && { ungated }),
-          ...(ports && { ports }),
-          ...(data?.facts.whyAsynchronous && { whyAsynchronous: data.facts.whyAsynchronous }),
-        })),
+        groups: heldGroups(report).map(
+          ({ group, serving, trouble, unit, running, ungated, ports, data }) => ({
+            group,
+            serving,
+            trouble,
+            ...(unit && { unit }),
+            ...(running === undefined ? {} : { running }),
+            ...(ungated && { ungated }),
+            ...(ports && { ports }),
+            ...(data?.facts.whyAsynchronous && { whyAsynchronous: data.facts.whyAsynchronous }),
+          }),
+        ),
       }))
       .sort((a, b) => (a.agent < b.agent ? -1 : 1));
   }
@@ -373,9 +375,7 @@ export class AgentWatch {
         ? "it is refused"
         : "does it run, and does its file list this witness?";
       const text =
-        heard === undefined
-          ? `agent ${agent} has never reported here: ${cause}`
-          : `agent ${agent} has not reported for ${Math.round(monoMs - heard.atMonoMs)} ms`;
+        heard === undefined ? `agent ${agent} has never reported here: ${cause}` : `agent ${agent} is silent`;
       return { opinion: "down", evidence: evidence("ambiguous", text) };
     }
     if (heard === undefined) return { opinion: "unknown", evidence: evidence("start", "no report yet") };
@@ -399,7 +399,7 @@ export class AgentWatch {
     // Measured up to its last report: what it has done since is unknown here.
     const shutMs = isRenewed ? heard.atMonoMs - shut.sinceMonoMs : 0;
     if (shutMs > timeoutMs + terms.renewEveryMs) {
-      const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site is primary: its host is too slow, or does not hear the leader`;
+      const text = `agent ${agent} is reporting, but lets no traffic in although its site is primary: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     this.#healthyMs.set(target, heard.atMonoMs);
@@ -428,6 +428,7 @@ function failsafeIn({ report, claims }: Heard, group: string): AgentFailsafe {
     agent: report.agent,
     isServing: gate?.serving != null,
     ...(gate?.serving === null && gate.ungated !== true && { isShut: true as const }),
+    ...(gate?.unit && { unit: gate.unit }),
     isInWitness: report.inWitness === true,
   };
   if (gate === undefined || own === undefined) return { ...facts, claim: "missing" };

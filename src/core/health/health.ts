@@ -16,7 +16,7 @@ import { assert } from "../base/assert.js";
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { nextFraction, randomState } from "../base/random.js";
 import type { AgentHeard } from "../model/admin.js";
-import type { AgentReply, AgentReport } from "../model/agents/agent.js";
+import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agents/agent.js";
 import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import { agentTarget, watchedOf } from "../model/agents/lease.js";
 import {
@@ -320,8 +320,8 @@ export class Detector {
   }
 
   /** What the agent found serving the group on its host before its first run there; undefined if nothing. */
-  foundByAgent(agent: string, group: string): string | undefined {
-    return this.#agents.claimOf(agent, group)?.found;
+  foundByAgent(agent: string, group: string): Pick<AgentGroupReport, "found" | "running"> {
+    return this.#agents.claimOf(agent, group) ?? {};
   }
 
   /** The faults from the agent's preflight check; none while it is silent, since its last report may be outdated. */
@@ -397,6 +397,14 @@ export class Detector {
     if (nowMs - (schedule.askedAgainMs ?? Number.NEGATIVE_INFINITY) < config.intervalMs) return;
     schedule.askedAgainMs = nowMs;
     this.#hurry(schedule, dueMs);
+  }
+
+  /** Probes a target that passes again within `everyMs` of its last probe. One that fails keeps its pace. */
+  watchClosely(target: TargetKey, everyMs: number): void {
+    const schedule = this.#schedules.get(target);
+    const { wellMs, passingSinceMs } = schedule?.watch.times ?? {};
+    if (schedule?.dueMs == null || wellMs === undefined || passingSinceMs === undefined) return;
+    if (schedule.watch.opinion === "up") schedule.dueMs = Math.min(schedule.dueMs, wellMs + everyMs);
   }
 
   #hurry(schedule: Schedule, dueMs: number): void {

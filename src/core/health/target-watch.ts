@@ -17,7 +17,7 @@
 import type { TargetConfig, TargetKey } from "../model/config.js";
 import type { Evidence, EvidenceKind, Observation, Opinion, ProbeResult } from "../model/observation.js";
 import { IDLE_TEXT } from "../model/primary-checks.js";
-import { formatChance, formatCount, formatLoss, formatMs } from "./evidence-text.js";
+import { formatMs } from "./evidence-text.js";
 import type { HostSilence } from "./host-silence.js";
 import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
 import type { SameHostTargets } from "./same-host-targets.js";
@@ -26,6 +26,8 @@ import type { HeardTimes, Lapse } from "./unheard.js";
 
 /** A lost probe is a lapse too, and must not displace a long one at once. */
 const LAPSES_MAX = 8;
+/** After a refusal, so many unanswered probes are news. */
+const LONG_SILENCE = 10;
 
 /** The network path to a host, shared by all its targets. */
 export interface Path {
@@ -78,6 +80,7 @@ export class TargetWatch {
   #answeredMs: number | null = null;
   /** The same, unless the target was still down after it. */
   #wellMs: number | null = null;
+  #passingSinceMs: number | null = null;
   #lapses: readonly Lapse[] | undefined;
   /** When the first failed probe since the target was last healthy was sent; null if none has failed. */
   #failingSinceMs: number | null = null;
@@ -161,6 +164,7 @@ export class TargetWatch {
       answeredMs: this.config.confirmMs !== undefined && this.#definites > 0 ? null : this.#answeredMs,
       failingSinceMs: this.#failingSinceMs,
       ...(this.#wellMs !== null && { wellMs: this.#wellMs }),
+      ...(this.#passingSinceMs !== null && { passingSinceMs: this.#passingSinceMs }),
       ...(this.#lapses && { lapses: this.#lapses }),
     };
   }
@@ -176,6 +180,7 @@ export class TargetWatch {
     if (result.kind === "failed") this.#onFailed();
     else if (result.kind === "ambiguous") this.#onSilence(sentMs, nowMs);
     else this.#onAnswer(result, sentMs, nowMs);
+    this.#passingSinceMs = result.kind === "ok" ? (this.#passingSinceMs ?? sentMs) : null;
     if (result.kind === "ok") {
       this.#answeredMs = sentMs;
       if (this.opinion !== "down") this.#onWell(sentMs);
@@ -250,7 +255,7 @@ export class TargetWatch {
       const known = this.#agrees("down");
       const hasLasted = !confirmMs || sentMs - this.#refusedSinceMs >= confirmMs;
       if ((this.#definites >= fall && hasLasted) || known) {
-        this.#settle("down", "definite", formatCount(result.text, this.#definites), this.#definites);
+        this.#settle("down", "definite", result.text, this.#definites);
       }
     }
   }
@@ -288,12 +293,7 @@ export class TargetWatch {
     this.#successes = 0;
     // An answer is stronger evidence than silence: a definite "down" keeps its evidence.
     if (this.#isRefusing) return;
-    const host = together < alone ? `, ${this.path.host.length} with those of the host's other targets` : "";
-    const text =
-      `no answer for ${formatMs(nowMs - this.#silentSinceMs)}: ${this.#silences} unanswered probes in a row${host}` +
-      ` (${this.#lastText}), a healthy target on this path (${formatLoss(this.path.loss.loss)})` +
-      ` does that at most ${formatChance(chance)}`;
-    this.#settle("down", "ambiguous", text, this.#silences, chance);
+    this.#settle("down", "ambiguous", this.#lastText, this.#silences, chance);
   }
 
   #noteInconclusive(result: ProbeResult): void {
@@ -317,8 +317,7 @@ export class TargetWatch {
     this.#forget();
     this.#failures = failures;
     const what = this.#lastRan ? "the check gave no opinion" : "this witness cannot probe";
-    const text = formatCount(`${what}: ${this.#lastText}`, failures);
-    this.#settle("unknown", "stall", text, failures);
+    this.#settle("unknown", "stall", `${what}: ${this.#lastText}`, failures);
   }
 
   #settle(opinion: Opinion, kind: EvidenceKind, text: string, count: number, chance?: number): void {
@@ -349,17 +348,19 @@ export class TargetWatch {
   /** Describes the results since the latest conclusion that have not (yet) changed the opinion. */
   #meanwhile(): string {
     const { opinion, kind } = this.#settled;
+    if (opinion === "down")
+      return kind === "definite" && this.#silences >= LONG_SILENCE ? ", then no answer" : "";
     const parts: string[] = [];
     const { fall, rise, falseAlarm, confirmMs = 0 } = this.config;
     if (this.#successes > 0 && opinion !== "up")
       parts.push(`${this.#successes} of the ${rise} successes needed to mark it up`);
-    if (this.#definites >= fall && opinion !== "down")
+    if (this.#definites >= fall)
       parts.push(`failing (${this.#lastText}); down if that lasts ${formatMs(confirmMs)}`);
-    else if (this.#definites > 0 && opinion !== "down")
+    else if (this.#definites > 0)
       parts.push(`${this.#definites} of the ${fall} failures needed to mark it down (${this.#lastText})`);
     if (this.#silences > 0 && kind !== "ambiguous") {
       const needed = Math.max(fall, this.path.loss.requiredRun(falseAlarm, this.#floor()));
-      const of = opinion === "down" || this.#silences >= needed ? "" : ` of ${needed} needed to mark it down`;
+      const of = this.#silences >= needed ? "" : ` of ${needed} needed to mark it down`;
       parts.push(
         `${this.#silences} unanswered ${this.#silences === 1 ? "probe" : "probes in a row"}${of} (${this.#lastText})`,
       );

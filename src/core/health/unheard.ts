@@ -32,6 +32,8 @@ export interface HeardTimes {
   readonly failingSinceMs: number | null;
   /** When it last passed without being down. Absent: never, or it is an agent. */
   readonly wellMs?: number;
+  /** When the first of the probes that have passed in a row until now was sent. Absent: the last one failed. */
+  readonly passingSinceMs?: number;
   /** The latest ones, oldest first. Absent: there were none, or it is not probed. */
   readonly lapses?: readonly Lapse[];
   /** When it recovered, if so recently that a site that failed with it may not be back yet; otherwise absent. */

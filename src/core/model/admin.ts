@@ -315,6 +315,8 @@ export interface StatusReport {
   };
   /** Since this witness last heard from a leader (0 on the leader itself); null: never. Unit: ms. */
   readonly leaderContactAgeMs: number | null;
+  /** While it hears no leader: the other witnesses that it does not hear either. Absent: none, or that is not known. */
+  readonly unheard?: readonly string[];
   readonly clusterTimeMs: number;
   readonly configVersion: number | null;
   /** This witness's file has a change that is not in force. Once the cluster stores its text, the process decides. */
@@ -423,6 +425,8 @@ export interface AgentHeard {
     readonly serving: Epoch | null;
     /** Why nothing can be held there; null: nothing is wrong. */
     readonly trouble: string | null;
+    /** The systemd unit that `trouble` is about. */
+    readonly unit?: string;
     /** Whether its services may be running; absent: it has none. */
     readonly running?: boolean;
     /** True: traffic may pass without a lease, whatever `serving` says. */
@@ -477,7 +481,7 @@ export interface PolicyStatus {
   readonly evidence: readonly string[];
   /** Something is wrong although nothing is done: worth a note in the log. */
   readonly noteworthy: boolean;
-  /** The failover that an observed group would have begun. */
+  /** The failover that the group would have begun if it did not observe, or were not on hold. */
   readonly withheld?: WithheldMove;
   /** The progress of another group that the running plan waits for. */
   readonly awaited?: string;

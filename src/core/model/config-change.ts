@@ -80,6 +80,9 @@ export const TRIAL_OUTCOMES = ["passed", "failed", "forbidden"] as const;
 
 /** What one witness found when it tried one thing. */
 export interface TrialFinding {
+  /** With a witness's first failure: the secrets that it may not use or cannot read, and the file that allows them. */
+  readonly secrets?: readonly string[];
+  readonly localFile?: string;
   /** Such as `check shop/a/web`; the same at every witness. */
   readonly subject: string;
   readonly outcome: (typeof TRIAL_OUTCOMES)[number];

@@ -108,8 +108,11 @@ export interface Notice {
     readonly epoch: Epoch | null;
     readonly drill?: true;
   } | null;
-  /** An agent's fault; or, added by the sender, a waiting rejoin if that is all that `not_ready` reports. */
-  readonly cause?: AgentFault["code"] | typeof REJOIN_WAITS;
+  /**
+   * An agent's fault; `unchecked` if `served` only means that whatever saw the outage has been removed; or, added by
+   * the sender, a waiting rejoin if that is all that `not_ready` reports.
+   */
+  readonly cause?: AgentFault["code"] | "unchecked" | typeof REJOIN_WAITS;
   /** It happened while a takeover was giving the group a primary. */
   readonly takeover?: true;
   /** With `switch_blocked`: the group only observes. */
@@ -246,7 +249,7 @@ export interface Alarm extends Pick<OwedMessage, "opens" | "resolves"> {
    * With `not_served` and `served`: one notice for each group. A group's incident is the same as for these events from
    * the log, whatever `index` is, because either may end what the other began.
    */
-  readonly groups?: readonly { readonly group: string; readonly text: string }[];
+  readonly groups?: readonly (Pick<Notice, "text" | "cause"> & { readonly group: string })[];
   /**
    * Names the incident: the last entry that the witness had applied when it raised the alarm. Witnesses that lose their
    * leader together usually agree on it. One that was cut off earlier has a lower index, and a later outage a higher.

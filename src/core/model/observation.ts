@@ -18,7 +18,7 @@ export type EvidenceKind = "ok" | "definite" | "ambiguous" | "stall" | "start";
 
 export interface Evidence {
   readonly kind: EvidenceKind;
-  /** One line for people: the last error, or what answered. */
+  /** The last error, or what answered. While the opinion is down, it changes only with the cause. */
   readonly text: string;
   /** How many results in a row support it. */
   readonly count: number;
@@ -122,6 +122,8 @@ export interface ServingSign {
   readonly site: SiteId;
   /** What shows it, as a whole sentence without a full stop. */
   readonly text: string;
+  /** The host runs the group's services, and has nothing else of it (`only`), or its addresses too (`also`). */
+  readonly services?: "only" | "also";
 }
 
 /**

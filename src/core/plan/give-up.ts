@@ -1,4 +1,5 @@
 /** Closes a plan whose step has failed for good, and tells the operator what to do next. */
+import { planName } from "../model/plan-text.js";
 import type { Plan, StepRecord } from "../model/state.js";
 import { needsTicket } from "../model/step.js";
 import { isForcedFailover } from "../model/together.js";
@@ -15,17 +16,18 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     reason: what,
     hold,
   });
-  const how = `${plan.kind} to ${plan.to} (epoch ${plan.epoch}) stopped`;
+  // The plan keeps the step's own words, so the hold only says what to do.
+  const how = `the ${planName(plan.kind)} to ${plan.to} failed at ${step}.`;
   if (outcome !== null && isForeignChange(outcome)) {
     return failed(
-      `${how}: ${sentence} Somebody else has changed it, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
+      `${how} Somebody else has changed the route, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
     );
   }
   if (
     outcome?.code === "stop_failed" &&
     (isForcedFailover(plan, partners) || failureOf(group, plan, step) !== "rollback")
   ) {
-    return failed(`${how}: ${sentence} Stop it by hand, or power that host off. Then resume or switch over`);
+    return failed(`${how} Stop the services by hand, or power that host off. Then resume or switch over`);
   }
   if (plan.kind === "rollback") {
     // The newest data could not be taken back, so policy continues from the site that has it.
@@ -33,13 +35,13 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     // No other site was promoted: policy fails over, or finishes the job when the site returns.
     if (plan.from === null && outcome?.code === "target_down") return failed(null);
     return failed(
-      `${how}: ${sentence} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
+      `${how} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );
   }
   // A rollback would promote the dead site. A resume alone might not pick the operator's chosen site.
   if (step === "fence" && isForcedFailover(plan, partners) && group.steps?.fence?.onFailure !== "rollback") {
     return failed(
-      `${how}: ${sentence} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
+      `${how} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
     );
   }
   const follows = failureOf(group, plan, step);
@@ -51,26 +53,26 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
   if (plan.kind === "switchover" || plan.kind === "failback") {
     if (plan.leavesDownSite === true && needsTicket(step)) {
       return failed(
-        `${how}: ${sentence} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
+        `${how} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
       );
     }
     if (plan.from !== null) {
       return failed(
-        `${how}: ${sentence} It stopped half-way, because the configuration requires an operator when ${step} fails: see which site serves, then switch over to the one that should`,
+        `${how} It stopped half-way, because the configuration requires an operator when ${step} fails: see which site serves, then switch over to the one that should`,
       );
     }
     return failed(
-      `${how}: ${sentence} There was no primary before, so there is nothing to go back to. Remove the cause and resume, or switch over`,
+      `${how} There was no primary before, so there is nothing to go back to. Remove the cause and resume, or switch over`,
     );
   }
   if (step === "fence") {
     return failed(
-      `${how}: ${sentence} ${plan.from ?? "The old primary"} may still serve: make sure that it does not, repair the fence hook, then resume`,
+      `${how} ${plan.from ?? "The old primary"} may still serve: make sure that it does not, repair the fence hook, then resume`,
     );
   }
   return failed(
     follows === "next"
       ? null
-      : `${how}: ${sentence} Remove the cause and resume, or switch over to another site and resume then`,
+      : `${how} Remove the cause and resume, or switch over to another site and resume then`,
   );
 }

@@ -40,6 +40,7 @@ import { hasUnknownFailsafe } from "../model/agents/failsafe.js";
 import type { GroupConfig } from "../model/config.js";
 import { describeLoss } from "../model/database/text.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
+import { planName } from "../model/plan-text.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, Plan, StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
@@ -155,7 +156,7 @@ function ownAction(input: PlanInput, plan: Plan): PlanAction {
     return {
       kind: "close",
       status: "done",
-      reason: `all steps are finished; ${plan.to} is primary${plan.loss === undefined ? "" : `; ${describeLoss(plan.loss)}`}`,
+      reason: `${plan.to} is primary${plan.loss === undefined ? "" : `; ${describeLoss(plan.loss)}`}`,
       hold: null,
     };
   }
@@ -207,7 +208,7 @@ export function retryNote(group: GroupConfig, plan: Plan, turns: number): string
   if (record?.outcome == null || record.outcome.kind === "done") return null;
   const { step, attempt, outcome } = record;
   if (attempt < Math.max(retryOf(group, step).limit, turns)) return null;
-  return `the ${plan.kind} to ${plan.to} is stuck: ${step} has failed ${attempt} times, and is tried until it succeeds [${outcome.code}]: ${outcome.message}`;
+  return `the ${planName(plan.kind)} to ${plan.to} is stuck: ${step} has failed ${attempt} times, and is tried until it succeeds [${outcome.code}]: ${outcome.message}`;
 }
 
 function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAction {

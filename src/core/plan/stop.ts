@@ -5,8 +5,10 @@
  * then closed like any failed plan, so an ordinary rollback follows under the next epoch. Policy would restart a plan
  * that it began automatically, so the group is also put on hold, unless switches need approval anyway.
  */
+
 import { assert } from "../base/assert.js";
 import { currentStep, workingMode } from "../model/group.js";
+import { planName } from "../model/plan-text.js";
 import type { Plan, StepKey, StepOutcome } from "../model/state.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
@@ -48,7 +50,7 @@ function closeAction({ group, state }: PlanInput, plan: Plan): PlanAction {
   // A hold that expires would only delay the restart.
   const mode = state.hold?.untilMs === undefined ? state.mode : workingMode(group);
   const comesAgain = mode === "automatic" && (plan.kind !== "switchover" || plan.by === "policy" || !isBack);
-  const hold = `the ${plan.kind} to ${plan.to} was ${why}. Resume when the group may switch automatically again`;
+  const hold = `the ${planName(plan.kind)} to ${plan.to} was ${why}. Resume when the group may switch automatically again`;
   return {
     kind: "close",
     status: isBack ? "rolled_back" : "failed",

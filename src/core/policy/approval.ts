@@ -12,6 +12,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { isExpired, isSameSwitch, keepsServingSite, type Switch } from "../model/group.js";
+import { planName } from "../model/plan-text.js";
 import type { PlanCause, Proposal } from "../model/state.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration } from "./evidence-text.js";
@@ -59,7 +60,7 @@ export function requireApproval(input: PolicyInput, wanted: Wanted): Decision {
     return { kind: "withdraw", proposal, reason: standing.message, standing };
   }
   if (keepsServingSite(input.state, wanted)) return wanted;
-  const what = `${wanted.plan} to ${wanted.to}`;
+  const what = `${planName(wanted.plan)} to ${wanted.to}`;
   const say = (code: string, message: string): PolicyStatus => {
     return { action: "stay", code, message, evidence: wanted.evidence, noteworthy: true };
   };
@@ -93,14 +94,17 @@ export function validateApproval(
     return refuse("not_proposed", `nothing of ${group.id} waits for approval: ${why}`);
   }
   if (to !== null && to !== proposal.to)
-    return refuse("outdated", `what is proposed is a ${proposal.plan} to ${proposal.to}, not to ${to}`);
-  const what = `the ${proposal.plan} of ${group.id} to ${proposal.to}`;
+    return refuse(
+      "outdated",
+      `what is proposed is a ${planName(proposal.plan)} to ${proposal.to}, not to ${to}`,
+    );
+  const what = `the ${planName(proposal.plan)} of ${group.id} to ${proposal.to}`;
   if (isExpired(proposal, nowMs))
     return refuse("outdated", `nobody answered ${what} in time; it is proposed again if it is still needed`);
   if (wanted.kind === "stay")
     return refuse("outdated", `${what} is no longer needed: ${wanted.standing.message}`);
   if (!isSameSwitch(proposal, wanted)) {
-    const now = `a ${wanted.plan} to ${wanted.to} is: ${wanted.reason}`;
+    const now = `a ${planName(wanted.plan)} to ${wanted.to} is: ${wanted.reason}`;
     return refuse("outdated", `${what} is no longer needed, and ${now}`);
   }
   const unasked = wanted.others?.find((move) => {
@@ -127,7 +131,7 @@ export function validateApproval(
 /** The approval that the group needs in order to move, as lines of an explanation. */
 export function missingApproval(proposal: (Switch & Pick<Proposal, "rejected">) | null): readonly string[] {
   if (proposal === null) return [];
-  const what = `the proposed ${proposal.plan} to ${proposal.to}`;
+  const what = `the proposed ${planName(proposal.plan)} to ${proposal.to}`;
   return proposal.rejected === null
     ? [`a person has to approve ${what} (pointsman approve)`]
     : [`a person has to approve ${what} after all, or resume the group to have it proposed again`];

@@ -15,7 +15,7 @@ import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Discovery, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import { isServiceDown } from "../model/primary-checks.js";
 import type { GroupState } from "../model/state.js";
-import { duration, siteBecause, targetsBecause } from "./evidence-text.js";
+import { duration, siteBecause, siteFailure, targetsBecause } from "./evidence-text.js";
 
 /** Everything that policy depends on. `nowMs`: cluster time. */
 export interface PolicyInput {
@@ -73,10 +73,12 @@ export function verdictOn(input: PolicyInput, site: SiteId): SiteVerdict {
 /** Why `site` has not been up for `upForMs`, as a phrase to follow its name; null if it has. */
 export function whyNotUp(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   const verdict = verdictOn(input, site);
-  if (verdict.verdict === "down") return `is down (${siteBecause(verdict)})`;
-  if (verdict.verdict === "unknown") return `is neither up nor down for a majority (${siteBecause(verdict)})`;
+  if (verdict.verdict === "down") return siteFailure(verdict);
+  if (verdict.verdict === "unknown") return `is not known to be up or down (${siteBecause(verdict)})`;
   const forMs = verdict.sinceMs === null ? 0 : input.nowMs - verdict.sinceMs;
-  return forMs < upForMs ? `has been up for ${duration(forMs)}, and must be for ${duration(upForMs)}` : null;
+  return forMs < upForMs
+    ? `has been up for ${duration(forMs)}, and counts as stable after ${duration(upForMs)}`
+    : null;
 }
 
 /**

@@ -5,6 +5,7 @@ import type { PolicyStatus } from "../model/admin.js";
 import { hasUnknownFailsafe } from "../model/agents/failsafe.js";
 import { describeLeave } from "../model/agents/leave.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
+import { planName } from "../model/plan-text.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";
@@ -52,7 +53,7 @@ export function policyStatus(input: PolicyInput): PolicyStatus {
   return {
     action: "switch",
     code: decision.plan,
-    message: `${decision.plan} to ${decision.to}: ${decision.reason}`,
+    message: `${planName(decision.plan)} to ${decision.to}: ${decision.reason}`,
     evidence: decision.evidence,
     noteworthy: decision.plan === "failover" || decision.plan === "rollback",
   };
@@ -84,7 +85,8 @@ export function wantedOf(input: PolicyInput): Wanted {
     // An approval also allows the hook to run.
     const why =
       state.mode === "approve" && group.powerOff !== undefined ? null : whyPrimaryMayServe(mover, wanted.to);
-    if (why !== null) return stay(input, "primary_silent", `no ${wanted.plan} to ${wanted.to}: ${why}`);
+    if (why !== null)
+      return stay(input, "primary_silent", `no ${planName(wanted.plan)} to ${wanted.to}: ${why}`);
   }
   return wanted;
 }
@@ -114,8 +116,8 @@ function wantedMove(input: PolicyInput): Wanted {
 function rollBack(input: PolicyInput, to: SiteId): Wanted {
   const { state, partners = [] } = input;
   const back = (member: PolicyInput, site: SiteId): Move => {
-    const { plan: failed, lastEpoch } = member.state;
-    const reason = `${failed?.kind ?? "the switch"} to ${failed?.to ?? "?"} (epoch ${failed?.epoch ?? lastEpoch}) ${failed?.aborted == null ? "failed" : "was stopped"}: ${failed?.endReason ?? ""}`;
+    const { plan: failed } = member.state;
+    const reason = `the ${failed?.kind ?? "switch"} to ${failed?.to ?? "?"} ${failed?.aborted == null ? "failed" : "was stopped"}: ${failed?.endReason ?? ""}`;
     return switchTo(member, "rollback", site, reason);
   };
   const shares = state.plan === null ? [] : sharesOf(state.plan, partners);
@@ -140,20 +142,23 @@ function unlessPartnerNeedsApproval(input: PolicyInput, wanted: Wanted): Wanted 
     ({ group, state }) => state.mode === "approve" && wanted.others?.some((move) => move.group === group.id),
   );
   if (asking === undefined) return wanted;
-  const message = `${wanted.plan} to ${wanted.to} waits for approval (\`pointsman approve ${asking.group.id}\`): ${wanted.reason}`;
+  const message = `${planName(wanted.plan)} to ${wanted.to} waits for approval (\`pointsman approve ${asking.group.id}\`): ${wanted.reason}`;
   return stay(input, "partner_blocks", message);
 }
 
 /** Applies a hold to a decision. */
 function held(input: PolicyInput, wanted: Wanted): Wanted {
-  const hold = `on hold (${input.state.holdReason ?? "no reason given"})`;
   if (wanted.kind === "switch") {
-    return stay(
+    const { plan, to, reason } = wanted;
+    const { standing } = stay(
       input,
       "hold_blocks",
-      `${hold}; without the hold: ${wanted.plan} to ${wanted.to}: ${wanted.reason}`,
+      `the hold prevents a ${planName(plan)} to ${to}: ${reason}`,
     );
+    if (plan !== "failover" || wanted.from === null) return { kind: "stay", standing };
+    // A copy would evaluate the lazy evidence.
+    return { kind: "stay", standing: Object.assign(standing, { withheld: { to, needsFitData: false } }) };
   }
   const { message, noteworthy } = wanted.standing;
-  return stay(input, noteworthy ? "hold_blocks" : "hold", `${hold}; ${message}`);
+  return stay(input, noteworthy ? "hold_blocks" : "hold", `on hold; ${message}`);
 }

@@ -7,7 +7,11 @@ import { type PolicyInput, verdictOn } from "./candidates.js";
 import { NOTEWORTHY, type PolicyCode } from "./codes.js";
 import { definiteAnswers, names, siteEvidence } from "./evidence-text.js";
 
-export function stay(input: PolicyInput, code: PolicyCode, message: string): Wanted {
+export function stay(
+  input: PolicyInput,
+  code: PolicyCode,
+  message: string,
+): Extract<Wanted, { kind: "stay" }> {
   return {
     kind: "stay",
     standing: {
@@ -49,7 +53,7 @@ export function allDown(input: PolicyInput): Wanted {
   const answers = definiteAnswers(verdicts);
   const why =
     isReached || answers !== ""
-      ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks${answers}`
+      ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks`
       : `a majority of the witnesses sees every site of ${group.id} down; their own network is the more likely cause, so nothing is moved`;
   return stay(input, "all_down", why);
 }

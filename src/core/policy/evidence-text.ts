@@ -36,8 +36,7 @@ function targetLine(target: TargetVerdict, nowMs: number): string {
       : target.atPrimary
         ? " (only at the primary; does not count now)"
         : ` (not required${target.weight === undefined ? "" : `, weight ${target.weight}`})`;
-  const verdict =
-    target.verdict === "unknown" ? "neither up nor down for a majority" : `${target.verdict}${since}`;
+  const verdict = target.verdict === "unknown" ? "not known to be up or down" : `${target.verdict}${since}`;
   const sides = [
     target.up.length === 0 ? "" : `up: ${names(target.up)}`,
     target.down.length === 0 ? "" : `down: ${names(target.down)}`,
@@ -54,6 +53,21 @@ export function siteBecause(verdict: SiteVerdict): string {
   return verdict.verdict === "up" || telling.length === 0 ? verdict.verdict : targetsBecause(telling);
 }
 
+/** "is down (web: refused)": what is wrong at the site, without who has seen it. */
+export function siteFailure({ targets }: SiteVerdict): string {
+  const failed = targets.filter(({ required, verdict }) => required && verdict === "down");
+  const answered = failed.filter(({ answer }) => answer !== undefined);
+  if (failed.length === 0) return "is down";
+  // What answers for itself says more than the silence of the rest.
+  if (answered.length === 0)
+    return `is down (no answer from ${names(failed.map(({ target }) => nameOfTarget(target)))})`;
+  return `is down (${answered.map(({ target, answer }) => `${nameOfTarget(target)}: ${answer}`).join("; ")})`;
+}
+
+function nameOfTarget(key: string): string {
+  return key.slice(key.lastIndexOf("/") + 1);
+}
+
 /** An agent that reports itself down is not what has failed, so its name alone would mislead. */
 function agentsWord({ target, answer }: TargetVerdict): string {
   return answer !== undefined && target.includes(`/${agentTarget("")}`) ? ` (${answer})` : "";
@@ -62,7 +76,7 @@ function agentsWord({ target, answer }: TargetVerdict): string {
 /** The same for individual targets, none of which is up. */
 export function targetsBecause(targets: readonly TargetVerdict[]): string {
   const said = targets.map((target) => ({
-    id: `${target.target.split("/").at(-1) ?? target.target}${isNewText(target)}`,
+    id: `${nameOfTarget(target.target)}${isNewText(target)}`,
     isDown: target.verdict === "down",
     by:
       target.verdict === "down"

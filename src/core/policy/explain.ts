@@ -37,7 +37,7 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   const ends = whenHoldEnds(input);
   if (ends !== null) lines.push(`the hold has to end, ${ends}`);
   else if (state.mode === "hold")
-    lines.push(`a person has to resume the group: on hold (${state.holdReason ?? "no reason given"})`);
+    lines.push(`a person has to end the hold: \`pointsman resume ${group.id}\``);
   const primary = state.ticket.status === "held" && !isLastPlanFailed(state) ? state.ticket.site : null;
   const verdict = primary === null ? null : verdictOn(input, primary);
   if (verdict !== null && verdict.verdict !== "down") {

@@ -1,9 +1,11 @@
 /** Policy for a group that moves alone: follow the primary's verdict, and recover from a failed switch. */
+
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
 import { DATA_TARGET, isSourceInDoubt, isSourceUnwatched } from "../model/database/data.js";
 import { forceCommand } from "../model/database/text.js";
 import { isLastPlanFailed } from "../model/group.js";
+import { planName } from "../model/plan-text.js";
 import { failoverHoldDownLeftMs, lastMoveAtMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";
 import {
@@ -22,7 +24,7 @@ import {
   withoutStability,
 } from "./candidates.js";
 import { allDown, stay, switchTo } from "./decisions.js";
-import { duration, siteBecause } from "./evidence-text.js";
+import { duration, siteBecause, siteFailure } from "./evidence-text.js";
 import { budgetLeftMs, describeBudget, whyUngated } from "./limits.js";
 import { type Placement, placementOf } from "./placement.js";
 import { primaryUp } from "./planned-moves.js";
@@ -85,16 +87,16 @@ function howToMoveNow(input: PolicyInput, primary: SiteId): string {
 
 function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
   if (isAllDown(input)) return allDown(input);
-  const down = `site ${primary} is primary and down (${siteBecause(verdictOn(input, primary))})`;
+  const down = `site ${primary} is down`;
   const leftMs = failoverHoldDownLeftMs(input);
   if (leftMs > 0) {
     return stay(
       input,
       "hold_down",
-      `${down}; the last switch was ${duration(input.nowMs - lastMoveAtMs(input))} ago, and the hold-down ends in ${duration(leftMs)}${howToMoveNow(input, primary)}`,
+      `${down}, but the last switch was ${duration(input.nowMs - lastMoveAtMs(input))} ago, and the hold-down ends in ${duration(leftMs)}${howToMoveNow(input, primary)}`,
     );
   }
-  if (budgetLeftMs(input) > 0) return stay(input, "budget_spent", `${down}; ${describeBudget(input)}`);
+  if (budgetLeftMs(input) > 0) return stay(input, "budget_spent", `${down}, but ${describeBudget(input)}`);
   const { site, passed } = firstCandidate(input, otherSites(input, primary));
   if (site === null)
     return stay(
@@ -106,9 +108,10 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
     return stay(
       input,
       "failover_waits",
-      `${down}; it has just been promoted, and its checks may be about to pass`,
+      `${down}, but it has just been promoted, and its checks may be about to pass`,
     );
-  return switchTo(input, "failover", site, [down, ...passed, `site ${site} is up and stable`].join("; "));
+  const cause = `site ${primary} ${siteFailure(verdictOn(input, primary))}`;
+  return switchTo(input, "failover", site, [cause, ...passed].join("; "));
 }
 
 /** The ticket's site is normally tried again, but not if its database became unfit before it could take over. */
@@ -148,7 +151,7 @@ function stayWithData(input: PolicyInput, failed: string, source: SiteId): Wante
 function settle(input: PolicyInput): Wanted {
   const { plan, ticket } = input.state;
   if (isAllDown(input)) return allDown(input);
-  const failed = `the ${plan?.kind ?? "switch"} to ${plan?.to ?? "?"} (epoch ${plan?.epoch ?? input.state.lastEpoch}) failed`;
+  const failed = `the ${plan === null ? "last switch" : `${planName(plan.kind)} to ${plan.to}`} failed`;
   const back = backToSource(input, failed);
   if (back !== null) return back;
   const isBroken = ticket.site !== null && whyUnrepaired(input, ticket.site) !== null;

@@ -5,7 +5,6 @@
 import type { SiteId } from "../base/ids.js";
 import { leaseAt, leaseTerms } from "../model/agents/lease.js";
 import { DATA_TARGET } from "../model/database/data.js";
-import { asObserved } from "../model/status/legacy-text.js";
 import type { Decision, Wanted } from "./approval.js";
 import type { PolicyInput } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
@@ -59,7 +58,7 @@ export function observing(input: PolicyInput, wanted: Wanted): Decision {
   const { plan, to, reason } = wanted;
   if (plan !== "failover") return say("observing", `only observing; would have moved to ${to}: ${reason}`);
   const ifFit = input.group.data === undefined ? "" : " if its data is fit";
-  const message = `would have failed over from ${from} to ${to}${ifFit}, but only observes: ${asObserved(reason)}`;
+  const message = `would have failed over from ${from} to ${to}${ifFit}, but only observes: ${reason}`;
   return { ...say("would_fail_over", message), withheld: { from, to } };
 }
 

@@ -8,8 +8,7 @@ import type { SiteId } from "../base/ids.js";
 import { agentTarget } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/database/data.js";
-import type { Discovery, Opinion } from "../model/observation.js";
-import { isSignOfServices, mentionsServices } from "../model/status/legacy-text.js";
+import type { Discovery, Opinion, ServingSign } from "../model/observation.js";
 import { type HeardView, type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
 
@@ -93,20 +92,24 @@ export function servingSites(input: PolicyInput): readonly ServingSite[] {
 }
 
 function signsAt(input: PolicyInput, site: SiteId): readonly string[] {
+  const areOnlyServices = (signs: readonly ServingSign[]): boolean =>
+    signs.every(({ services }) => services === "only");
   const own = allSignsAt(input, site);
-  if (own.length === 0 || !own.every(isSignOfServices)) return own;
   // Services may run at a standby too. Where the clients are sent then counts for more, if the services run there.
-  const isOutweighed = input.group.sites.some((other) => {
-    const signs = allSignsAt(input, other.site);
-    return signs.some(mentionsServices) && !signs.every(isSignOfServices);
-  });
-  return isOutweighed ? [] : own;
+  const isOutweighed =
+    areOnlyServices(own) &&
+    input.group.sites.some((other) => {
+      const signs = allSignsAt(input, other.site);
+      return signs.some(({ services }) => services !== undefined) && !areOnlyServices(signs);
+    });
+  return isOutweighed ? [] : [...new Set(own.map(({ text }) => text))];
 }
 
-function allSignsAt(input: PolicyInput, site: SiteId): readonly string[] {
-  const found = recentDiscoveries(input).flatMap(({ signs }) => signs.filter((sign) => sign.site === site));
-  const passing = checksOfPrimary(input, site, "up").map(({ id }) => `check ${id} passes there`);
-  return [...new Set([...found.map(({ text }) => text), ...passing])];
+function allSignsAt(input: PolicyInput, site: SiteId): readonly ServingSign[] {
+  return [
+    ...recentDiscoveries(input).flatMap(({ signs }) => signs.filter((sign) => sign.site === site)),
+    ...checksOfPrimary(input, site, "up").map(({ id }) => ({ site, text: `check ${id} passes there` })),
+  ];
 }
 
 /** The names may have changed since a lost witness last read them, or just before the group was enabled. */

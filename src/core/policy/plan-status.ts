@@ -1,7 +1,9 @@
 /** Describes a running plan, for status and for refusals. */
+
 import type { PolicyStatus } from "../model/admin.js";
 import { hasUnknownFailsafe, PRIMARY_SILENT } from "../model/agents/failsafe.js";
 import { currentStep } from "../model/group.js";
+import { planName } from "../model/plan-text.js";
 import type { GroupState, Plan, StepRecord } from "../model/state.js";
 import { awaitedBy } from "../model/together.js";
 import type { PolicyInput } from "./candidates.js";
@@ -10,7 +12,7 @@ import { duration } from "./evidence-text.js";
 import { whyPromisesRun } from "./failsafe.js";
 
 /** Why a fence takes longer in a group with services; null at any other time. */
-export function awaitedStop({ plan, ticket: { site, lease } }: GroupState): string | null {
+function awaitedStop({ plan, ticket: { site, lease } }: GroupState): string | null {
   if (plan === null || lease?.stopMs === undefined || currentStep(plan)?.step !== "fence") return null;
   return `the services of site ${site} have to stop first; if the site does not confirm that, the switch goes on ${duration(lease.stopMs)} after its lease ends`;
 }
@@ -46,5 +48,5 @@ export function describePlan(plan: Plan): string {
     step === null
       ? "all steps are finished"
       : `step ${step.step} ${STEP_STATUS[step.status]}${step.attempt === 0 ? "" : `, attempt ${step.attempt}`}${step.by === null ? "" : `, by ${step.by}`}`;
-  return `${plan.kind} of ${plan.group} to ${plan.to} (epoch ${plan.epoch}) is under way: ${at}`;
+  return `${planName(plan.kind)} of ${plan.group} to ${plan.to} is under way: ${at}`;
 }

@@ -96,11 +96,7 @@ export function validateOwnSwitchover(
   const settled = !isLastPlanFailed(state) && (routed === null || routed.site === to);
   const needsPromotion = despiteChecks && isLeftReadOnly(input, to);
   if (ticket.status === "held" && ticket.site === to && settled && !needsPromotion) {
-    return refuse(
-      "already_primary",
-      "repair",
-      `site ${to} is primary of ${group.id} already, epoch ${ticket.epoch}`,
-    );
+    return refuse("already_primary", "repair", `site ${to} is primary of ${group.id} already`);
   }
   const ungated = ticket.site === to ? null : whyUngated(input);
   if (ungated !== null) return refuse("not_eligible", "repair", ungated);

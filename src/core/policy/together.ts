@@ -4,12 +4,14 @@
  *
  * Members with different primaries, for example after a configuration change, are not moved for that reason alone.
  */
+
 import type { SiteId } from "../base/ids.js";
 import { isUngated } from "../model/agents/lease.js";
 import type { GroupSite } from "../model/config.js";
 import { forceCommand } from "../model/database/text.js";
 import { isGranted, isLastPlanFailed, rollbackOwed, runningPlan } from "../model/group.js";
 import type { SiteVerdict } from "../model/observation.js";
+import { planName } from "../model/plan-text.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";
 import type { Wanted } from "./approval.js";
@@ -77,7 +79,7 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
   if (isPlanned && unfinished !== undefined)
     return wait(
       "partner_blocks",
-      `the ${plan} to ${to} waits until the first switch of ${unfinished.group.id} has succeeded`,
+      `the ${planName(plan)} to ${to} waits until the first switch of ${unfinished.group.id} has succeeded`,
     );
   const isRetry = !placed.every(isSettled);
   // A switch that failed long ago is no reason to fail over a healthy member.

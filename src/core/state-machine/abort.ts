@@ -9,10 +9,12 @@
  *
  * Marking the plan blocks new steps and the grant at once (apply-plan.ts); plan/stop.ts ends it.
  */
+
 import type { SiteId } from "../base/ids.js";
 import type { RefusalCode } from "../model/code.js";
 import { currentStep, isGranted, lookup, rollbackOwed, runningPlan } from "../model/group.js";
 import type { CommandOf } from "../model/log/command.js";
+import { planName } from "../model/plan-text.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 import { type Change, refused, type Stamp, withGroup } from "./change.js";
 
@@ -27,7 +29,7 @@ export function abortRefusal(
     if (owed !== null) return tooLate(`a rollback of ${group.id} to ${owed} is about to begin`);
     return { code: "no_plan", message: `no plan of ${group.id} runs: there is nothing to stop` };
   }
-  const what = `the ${plan.kind} of ${plan.group} to ${plan.to} (epoch ${plan.epoch})`;
+  const what = `the ${planName(plan.kind)} of ${plan.group} to ${plan.to}`;
   if (plan.aborted !== null) return tooLate(`${what} is being stopped already, by ${plan.aborted.by}`);
   if (plan.kind === "rollback") return tooLate(`${what} is itself the way back: let it end`);
   const back = wayBack(plan);
@@ -68,7 +70,7 @@ export function abort(state: State, stamp: Stamp, command: CommandOf<"abort">): 
       group: group.id,
       epoch: plan.epoch,
       step: currentStep(plan)?.step ?? null,
-      message: `${plan.kind} of ${group.id} to ${plan.to} (epoch ${plan.epoch}) is stopped by ${by}${reason === "" ? "" : `: ${reason}`}`,
+      message: `${planName(plan.kind)} of ${group.id} to ${plan.to} is stopped by ${by}${reason === "" ? "" : `: ${reason}`}`,
       detail: [],
     },
   );

@@ -241,7 +241,7 @@ function agentsRefusal(
     return null;
   const isMoving = runningPlan(state) !== null || rollbackOwed(state) !== null;
   return isMoving || state.ticket.status === "revoked"
-    ? `the ticket of ${state.id} is on its way: \`fence: agent\` can begin, or its site get one more agent, when a site holds it`
+    ? `${state.id} is changing its primary: \`fence: agent\` can begin, or its site get one more agent, when that is done`
     : null;
 }
 
@@ -257,9 +257,7 @@ function isRevokedFromAll(
 function groupRefusal(state: GroupState, next: GroupConfig | undefined): string | null {
   const plan = runningPlan(state) ?? (rollbackOwed(state) === null ? null : state.plan);
   if (next === undefined) {
-    return plan === null
-      ? null
-      : `group ${state.id} has a plan under way (epoch ${plan.epoch}): wait for its end`;
+    return plan === null ? null : `group ${state.id} has a plan under way: wait for its end`;
   }
   // A ticket cannot be given back: agents, epoch records and fences all rely on it.
   if (next.mode === "observe" && (state.ticket.site !== null || plan !== null))
@@ -270,12 +268,12 @@ function groupRefusal(state: GroupState, next: GroupConfig | undefined): string 
       return `site ${site} of ${state.id} is in a plan under way: wait for its end`;
   }
   if (state.ticket.site !== null && !has(state.ticket.site)) {
-    return `site ${state.ticket.site} has the ticket of ${state.id}: switch over to another site first`;
+    return `site ${state.ticket.site} is the primary of ${state.id}: switch over to another site first`;
   }
   if (state.source !== undefined && !has(state.source.site))
     return `site ${state.source.site} has the newest data of ${state.id}: switch over to another site first`;
   if (plan !== null && (state.source === undefined) !== (next.data === undefined) && plan.from !== null)
-    return `group ${state.id} has a plan under way (epoch ${plan.epoch}): change its \`data\` afterwards`;
+    return `group ${state.id} has a plan under way: change its \`data\` afterwards`;
   if (state.routed !== null && !has(state.routed.site)) {
     return `the names of ${state.id} point at site ${state.routed.site}: switch over to another site first`;
   }

@@ -53,9 +53,9 @@ export function resume(state: State, command: CommandOf<"resume">): Change {
       auditEvent("leave", group.id, message),
     );
   }
-  const past = skipped === group ? "" : `; epochs up to ${skipped.lastEpoch} are left out`;
+  const past = skipped === group ? "" : "; it now supersedes the cluster that its agents had followed";
   const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];
-  const forgiven = failed.length === 0 ? "" : `; forgiven: ${failed.join(", ")}`;
+  const admitted = failed.length === 0 ? "" : `; it may move to ${failed.join(", ")} again`;
   const mode = workingMode(config);
   const does = { approve: "proposes switches", automatic: "decides by itself", observe: "only observes" }[
     mode
@@ -70,7 +70,7 @@ export function resume(state: State, command: CommandOf<"resume">): Change {
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },
-    auditEvent("resume", group.id, `${group.id} ${does} again (${command.by})${forgiven}${past}`),
+    auditEvent("resume", group.id, `${group.id} ${does} again (${command.by})${admitted}${past}`),
   );
 }
 

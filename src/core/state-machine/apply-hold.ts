@@ -11,6 +11,7 @@ import { findGroup } from "../model/config.js";
 import { lookup, runningPlan, workingMode } from "../model/group.js";
 import { holdDueAtMs } from "../model/hold.js";
 import type { CommandOf } from "../model/log/command.js";
+import { planName } from "../model/plan-text.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
@@ -36,7 +37,7 @@ export function hold(state: State, { nowMs }: Stamp, command: CommandOf<"hold">)
   const goesOn =
     plan === null
       ? ""
-      : `; the ${plan.kind} to ${plan.to} goes on all the same: \`pointsman abort ${group.id}\` stops it`;
+      : `; the ${planName(plan.kind)} to ${plan.to} goes on all the same: \`pointsman abort ${group.id}\` stops it`;
   return withGroup(
     state,
     { ...held, proposal: null, ...(group.takeover && { takeover: { ...group.takeover, endsHold: false } }) },
@@ -92,7 +93,7 @@ export function holdTimer(state: State, { nowMs }: Stamp, { group: id }: Command
   );
 }
 
-/** "1 h 30 min". It becomes part of the state, so it does not share the wording of reports, which may change. */
+/** "1 h 30 min". */
 function lengthOf(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   const parts = [

@@ -43,7 +43,7 @@ export function lease(state: State, command: CommandOf<"lease">): Change {
   if (missing.length > 0 && ticket.lease === undefined && logVersionOf(state) >= BYPASS_VERSION)
     return withGroup(state, { ...group, ticket: { ...ticket, lease: first } });
   if (missing.length > 0) return refused(`${missing.join(", ")} of ${ticket.site} did not run yet`);
-  const message = `the agents of ${ticket.site} hold ${group.id} from now on, epoch ${ticket.epoch}: ${first.agents.join(", ")}`;
+  const message = `the agents of ${ticket.site} hold ${group.id} from now on: ${first.agents.join(", ")}`;
   const both = ticket.lease === undefined ? first : widerLease(ticket.lease, first);
   return withGroup(
     state,

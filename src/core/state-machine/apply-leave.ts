@@ -1,4 +1,5 @@
 /** `leave`, `left` and `leave_remark` (model/agents/leave.ts), and what they mean for a new configuration. */
+
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import { type Refusal, refuse, unknownGroupText } from "../model/admin.js";
 import { agentsAt } from "../model/agents/lease.js";
@@ -14,7 +15,7 @@ import {
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
 import type { CommandOf } from "../model/log/command.js";
-import { logVersionOf, REMOVED_GROUPS_VERSION } from "../model/log/log-version.js";
+import { FIELDS_VERSION, logVersionOf, REMOVED_GROUPS_VERSION } from "../model/log/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { epochAhead, withFaults } from "./apply-agents.js";
@@ -67,7 +68,8 @@ export function leave(state: State, command: CommandOf<"leave">): Change {
     const off = awaitedAgents(begun).filter(
       (one) => begun.standbys.includes(one) && command.off.includes(one),
     );
-    const after: Leave = { ...begun, off: [...begun.off, ...off] };
+    const asker = before.leave === undefined && logVersionOf(state) >= FIELDS_VERSION && { by: command.by };
+    const after: Leave = { ...begun, ...asker, off: [...begun.off, ...off] };
     const skipped = withStandbysEpochsSkipped(state, before, after);
     groups[id] = { ...(before.leave === undefined ? marked(skipped, command.by) : skipped), leave: after };
     const stays = after.site === null ? "" : `; it stays at ${after.site}`;

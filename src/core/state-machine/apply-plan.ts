@@ -34,6 +34,7 @@ import {
 import type { CommandOf } from "../model/log/command.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { keepsMoves } from "../model/move.js";
+import { describeDone, planName } from "../model/plan-text.js";
 import { leavesFailedSite } from "../model/primary-checks.js";
 import type {
   AuditKind,
@@ -127,7 +128,7 @@ function startPlan(state: State, stamp: Stamp, command: CommandOf<"decide">): Ch
       planEvent(
         plan,
         "decision",
-        `${command.plan} of ${group.id} ${path}, epoch ${plan.epoch}, by ${plan.by}: ${plan.reason}`,
+        `${planName(command.plan)} of ${group.id} ${path}, by ${plan.by}: ${plan.reason}`,
         [...plan.evidence],
       ),
       { code: plan.kind, site: plan.to, ...(plan.from !== null && { from: plan.from }) },
@@ -199,7 +200,7 @@ function approvalRefusal(
   const { approves } = command;
   if (approves === undefined) {
     const needsOne = group.mode === "approve" && isAutomatic && !keepsServingSite(group, command);
-    return needsOne ? `a ${command.plan} of ${group.id} has to be approved` : null;
+    return needsOne ? `a ${planName(command.plan)} of ${group.id} has to be approved` : null;
   }
   const { proposal } = group;
   if (proposal === null || proposal.index !== approves)
@@ -207,7 +208,7 @@ function approvalRefusal(
   if (isExpired(proposal, nowMs)) return `proposal ${approves} has expired`;
   return isSameSwitch(proposal, command)
     ? null
-    : `proposal ${approves} is a ${proposal.plan} to ${proposal.to}, not a ${command.plan} to ${command.to}`;
+    : `proposal ${approves} is a ${planName(proposal.plan)} to ${proposal.to}, not a ${planName(command.plan)} to ${command.to}`;
 }
 
 function isOrdered(steps: readonly StepName[]): boolean {
@@ -258,7 +259,7 @@ export function begin(state: State, stamp: Stamp, command: CommandOf<"begin">): 
   return withGroup(
     state,
     { ...after, plan: withStep(plan, begun, plan.cursor) },
-    planEvent(plan, "step_begun", `${title(plan)}: ${step} begun by ${command.leader}${again}`, [], step),
+    planEvent(plan, "step_begun", `step ${step} begun by ${command.leader}${again}`, [], step),
   );
 }
 
@@ -300,7 +301,7 @@ export function finish(state: State, stamp: Stamp, command: CommandOf<"finish">)
       planEvent(
         plan,
         "step_finished",
-        `${title(plan)}: ${step} ${words}${skipped ? " (skipped: the plan goes on without it)" : ""}`,
+        `step ${step} ${words}${skipped ? " (skipped: the plan goes on without it)" : ""}`,
         outcome.detail === "" ? [] : outcome.detail.split("\n"),
         step,
       ),
@@ -353,12 +354,7 @@ export function grant(state: State, stamp: Stamp, command: CommandOf<"grant">): 
   return withGroup(
     state,
     { ...managed, ticket: granted, ...(loss && { plan: { ...plan, loss } }) },
-    planEvent(
-      plan,
-      "grant",
-      `${plan.to} is primary of ${group.id}, epoch ${plan.epoch}`,
-      loss && [describeLoss(loss)],
-    ),
+    planEvent(plan, "grant", `${plan.to} is primary of ${group.id}`, loss && [describeLoss(loss)]),
   );
 }
 
@@ -405,7 +401,7 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
   return withGroup(
     state,
     withMove(state, status === "done" ? withoutFailedService(settled, plan.to) : settled, stamp.wallMs),
-    planEvent(plan, `plan_${status}`, `${title(plan)} ${endWords(plan, status)}: ${command.reason}`),
+    planEvent(plan, `plan_${status}`, `${describeEnd(plan, status)}: ${command.reason}`),
     ...tail,
   );
 }
@@ -428,12 +424,12 @@ function automaticSwitches(
   return { automaticAtMs: [...(group.automaticAtMs ?? []), stamp.nowMs].slice(-budget.switches) };
 }
 
-function endWords(plan: Plan, status: CommandOf<"close">["status"]): string {
-  if (status === "done") return "is done";
+function describeEnd(plan: Plan, status: CommandOf<"close">["status"]): string {
+  if (status === "done") return `${plan.group} ${describeDone(plan)}`;
   const what = plan.aborted === null ? "failed" : "was stopped";
   // Before the reason, which a notice may cut. A rollback takes the data back, and reports its own loss.
   const loss = plan.loss === undefined ? "" : ` (${describeLoss(plan.loss)})`;
-  return status === "failed" ? what + loss : `${what} and is rolled back`;
+  return `${title(plan)} ${what}${status === "failed" ? loss : " and is rolled back"}`;
 }
 
 /**
@@ -488,7 +484,7 @@ function withStep(plan: Plan, record: StepRecord, cursor: number): Plan {
 }
 
 function title(plan: Plan): string {
-  return `${plan.kind} of ${plan.group} to ${plan.to} (epoch ${plan.epoch})`;
+  return `${planName(plan.kind)} of ${plan.group} to ${plan.to}`;
 }
 
 function planEvent(

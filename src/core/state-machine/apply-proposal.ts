@@ -9,6 +9,7 @@
 import { findGroup } from "../model/config.js";
 import { isExpired, isSameSwitch, lookup, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import type { CommandOf } from "../model/log/command.js";
+import { planName } from "../model/plan-text.js";
 import type { GroupState, Proposal, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
@@ -33,7 +34,7 @@ export function propose(state: State, stamp: Stamp, command: CommandOf<"propose"
     expiresAtMs: stamp.nowMs + config.approveWithinMs,
     rejected: null,
   };
-  const message = `${plan} of ${group.id} to ${to} waits for approval: ${reason}`;
+  const message = `${planName(plan)} of ${group.id} to ${to} waits for approval: ${reason}`;
   // This record already gives the reason for not acting; a separate note would repeat it.
   const after = { ...group, proposal, notedCode: AWAITS_APPROVAL };
   return withGroup(state, after, auditEvent("proposal", group.id, message, evidence));
@@ -60,7 +61,7 @@ export function withdraw(state: State, command: CommandOf<"withdraw">): Change {
   if (typeof at === "string") return refused(at);
   const { group, proposal } = at;
   const what = proposal.rejected === null ? "is withdrawn" : "is no longer wanted";
-  const message = `the proposed ${proposal.plan} of ${group.id} to ${proposal.to} ${what}: ${command.reason}`;
+  const message = `the proposed ${planName(proposal.plan)} of ${group.id} to ${proposal.to} ${what}: ${command.reason}`;
   return withGroup(
     state,
     { ...group, proposal: null, notedCode: null },
@@ -75,7 +76,7 @@ export function reject(state: State, stamp: Stamp, command: CommandOf<"reject">)
   const { group, proposal } = at;
   const { by, reason } = command;
   const rejected = { by, reason, atMs: stamp.nowMs };
-  const message = `the proposed ${proposal.plan} of ${group.id} to ${proposal.to} is rejected by ${by}: ${reason}`;
+  const message = `the proposed ${planName(proposal.plan)} of ${group.id} to ${proposal.to} is rejected by ${by}: ${reason}`;
   return withGroup(
     state,
     { ...group, proposal: { ...proposal, rejected }, notedCode: REJECTED },

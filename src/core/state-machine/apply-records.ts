@@ -56,7 +56,7 @@ export function recordsBegin(state: State, command: CommandOf<"records_begin">):
   return withGroup(
     state,
     { ...group, lastEpoch: epoch, outdated: { ...group.outdated, epoch } },
-    event(command, `the records of ${group.id} have changed: updating them for site ${site}, epoch ${epoch}`),
+    event(command, `the records of ${group.id} have changed: updating them for site ${site}`),
   );
 }
 

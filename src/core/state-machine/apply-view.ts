@@ -103,12 +103,12 @@ function conditionEvents(before: WitnessRecord, after: WitnessRecord): AuditEven
   const message =
     before.stale !== after.stale
       ? after.stale
-        ? `witness ${after.witness} is not heard of; what it saw counts as unknown`
-        : `witness ${after.witness} is heard again${after.abstaining ? ", and abstains after a stall of its own" : ""}`
+        ? `witness ${after.witness} is silent; what it saw counts as unknown`
+        : `witness ${after.witness} is reporting${after.abstaining ? ", but was paused, so what it saw counts as unknown" : ""}`
       : before.abstaining !== after.abstaining
         ? after.abstaining
-          ? `witness ${after.witness} abstains after a stall of its own; what it saw counts as unknown`
-          : `witness ${after.witness} judges again`
+          ? `witness ${after.witness} was paused; what it saw counts as unknown`
+          : `witness ${after.witness} has repeated its checks, and counts again`
         : null;
   const result = after.stale ? "silent" : after.abstaining ? "paused" : "reporting";
   if (message === null) return [];

@@ -13,6 +13,7 @@ import { lookup } from "../model/group.js";
 import type { Command } from "../model/log/command.js";
 import {
   CIRCUMSTANCES_VERSION,
+  FIELDS_VERSION,
   logVersionOf,
   OUTAGE_FIRST_VERSION,
   PAGING_VERSION,
@@ -176,7 +177,11 @@ function ofGap(before: State, after: State, group: string, { message: text }: Au
   return isCounted ? [{ event: "gate_gap", subject: group, group, text, switch: null }] : [];
 }
 
-function ofGroup(state: State, command: Command, { kind, group: id, message }: AuditEvent): Occurrence[] {
+function ofGroup(
+  state: State,
+  command: Command,
+  { kind, group: id, message, fields }: AuditEvent,
+): Occurrence[] {
   // No command is waiting for a standby that was off, and its group may be gone from the status.
   if (command.kind === "leave_remark")
     return anyGroup(state, command.group)?.leave?.off.includes(command.agent)
@@ -194,7 +199,11 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
     return command.diverged
       ? [{ event: "data_set_aside", ...common, subject: `${group.id}/${command.site}` }]
       : [];
-  if (command.kind === "clients") return [{ event: command.isServed ? "served" : "not_served", ...common }];
+  if (command.kind === "clients") {
+    const isUnchecked = fields?.result === "unchecked" && logVersionOf(state) >= FIELDS_VERSION;
+    const event = command.isServed ? "served" : "not_served";
+    return [{ event, ...common, ...(isUnchecked && { cause: "unchecked" }) }];
+  }
   if (command.kind === "readiness") {
     const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...common };
     const mayBeDown = command.code === PRIMARY_UNKNOWN && logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;

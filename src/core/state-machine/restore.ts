@@ -28,6 +28,7 @@ import { type ClusterConfig, findGroup } from "../model/config.js";
 import { isLeased, rollbackOwed, runningPlan } from "../model/group.js";
 import { FAILSAFE_VERSION, logVersionOf, RESTORED_OBSERVED_VERSION } from "../model/log/log-version.js";
 import type { Member } from "../model/members.js";
+import { planName } from "../model/plan-text.js";
 import {
   type AuditRecord,
   type GroupState,
@@ -193,7 +194,8 @@ function groupAfter(
     findGroup(config, group.id)?.fence.kind === "agent";
   const observed = hasAgents || group.leave !== undefined ? group.observed : undefined;
   const until = isLease ? " (agents let nothing in until then)" : "";
-  const next = observed === undefined ? "compare the ticket with what serves, then resume" : OBSERVED_REMEDY;
+  const next =
+    observed === undefined ? "check that the primary is the site that serves, then resume" : OBSERVED_REMEDY;
   const holdReason = `${what}; ${remedy ?? next}${until}${before}`;
   const plan = closedPlan(group, what, state.clusterTimeMs);
   const told = (kind: AuditEvent["kind"], at: Epoch | null, message: string): AuditEvent => ({
@@ -211,7 +213,7 @@ function groupAfter(
           told(
             "plan_failed",
             plan.epoch,
-            `${plan.kind} of ${group.id} to ${plan.to} (epoch ${plan.epoch}) failed: ${plan.endReason}`,
+            `${planName(plan.kind)} of ${group.id} to ${plan.to} failed: ${plan.endReason}`,
           ),
         ];
   const left = `epochs up to ${lastEpoch} are left out`;

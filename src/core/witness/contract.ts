@@ -26,6 +26,7 @@ import type {
 import type { Discovery, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
 import type { FormerRecords } from "../model/records.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
+import type { OutageStart } from "../model/status/move-outage.js";
 import type { PreflightResult } from "../model/status/readiness.js";
 import type { TakeoverMessage } from "../model/takeover.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
@@ -76,6 +77,8 @@ export type PeerMessage =
   | { readonly kind: "view_request"; readonly request: ViewRequest }
   /** The sender's probes of these targets were just refused. */
   | { readonly kind: "probe_again"; readonly targets: readonly TargetKey[] }
+  /** To the leader, from log version 16. */
+  | { readonly kind: "outage_starts"; readonly starts: readonly OutageStart[] }
   /** When the sender last received these heartbeats directly. */
   | { readonly kind: "beats"; readonly ages: readonly BeatAge[] }
   /** Sent before the cluster has formed, and to any witness that does not know that it has. */

@@ -104,6 +104,7 @@ export class Witness {
       failureAges: this.#observer.failureAges,
       freshness: this.#freshness,
       gaps: this.#agents.gaps,
+      clientProbes: this.#observer.clientProbes,
     });
     this.#leader = new Leader(context, {
       outages: this.#outages,
@@ -375,6 +376,7 @@ export class Witness {
     if (stalled) this.#onStalled(gapMs);
     if (this.#leader.isConfirmed) this.#leaderHeardAtMonoMs = monoMs;
     if (context.isLeader) this.#freshness.onLeader(context.state.appliedIndex);
+    this.#outages.onTick();
     this.#bootstrap.onTick();
     this.#requests.onTick();
     this.#leadershipTransfer.onTick();
@@ -395,7 +397,7 @@ export class Witness {
   #onStalled(gapMs: number): void {
     this.#outages.onStalled();
     const context = this.#context;
-    const message = `this witness was paused for ${Math.round(gapMs)} ms: it abstains until it has fresh results`;
+    const message = `this witness was paused for ${Math.round(gapMs)} ms: what it sees does not count until it has fresh results`;
     context.warn("stalled", message);
     context.raft.node.voidLease();
     this.#agents.processes.onStalled();
@@ -429,6 +431,8 @@ export class Witness {
       case "probe_again":
         for (const target of message.targets) this.#observer.detector.askAgain(target, context.monoMs);
         return;
+      case "outage_starts":
+        return this.#outages.onStarts(message.starts);
       case "beats":
         return this.#observer.detector.onBeatAges(message.ages, context.monoMs);
       case "forward":
@@ -539,6 +543,7 @@ export class Witness {
       this.#bootstrap.onApplied();
       for (const read of reads) this.#onRead(read);
       if (applied.length > 0) this.#requests.answerReads();
+      this.#outages.flush();
       this.#agents.grantor.update();
       if (this.#observer.viewExchange.update() || applied.length > 0) this.#leader.onChange();
       this.#leader.reconcile();

@@ -138,7 +138,7 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
                     .map(({ epoch, tone, text, wallMs }) => ({
                       tone,
                       text: <a href={groupLink(id, epoch)}>{text}</a>,
-                      notes: [`${clock(wallMs)}, epoch ${epoch}`],
+                      notes: [`${clock(wallMs)}, move ${epoch}`],
                     })),
                   ...(group.longest === null
                     ? []

@@ -311,7 +311,7 @@ async function loadRecords(): Promise<void> {
   const key = `${query} ${page.data.now.recordIndex}`;
   if (key === link.recordsKey) return;
   link.recordsKey = key;
-  const answer = await ask<{ readonly records: readonly RecordView[] }>(`history?${query}&reworded`);
+  const answer = await ask<{ readonly records: readonly RecordView[] }>(`history?${query}`);
   if (key !== link.recordsKey) return;
   if (answer === null) link.recordsKey = "";
   else update({ records: isRefused(answer) ? [] : answer.records.toReversed() });

@@ -6,7 +6,6 @@ import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type AdminRequest, type Refusal, refuse } from "../../core/model/admin.js";
 import { isSafeToRetry, type RefusalCode } from "../../core/model/code.js";
-import { reworded } from "../../core/model/status/legacy-text.js";
 import {
   DASHBOARD_BODY_BYTES,
   DASHBOARD_STREAMS_MAX,
@@ -157,11 +156,10 @@ export class Api {
     const { records, ...rest } = historyAnswer(await this.#parts.feed.history(), read);
     response.setHeader("content-type", JSON_TYPE);
     response.write(`${JSON.stringify(rest).slice(0, -1)},"records":[`);
-    const show = query.has("reworded") ? reworded : String;
     // Up to 64 MB: it is written as fast as it is read.
     for (const [at, record] of records.entries()) {
       if (request.socket.destroyed) return null;
-      if (!response.write((at === 0 ? "" : ",") + show(JSON.stringify(record)))) await drained(response);
+      if (!response.write((at === 0 ? "" : ",") + JSON.stringify(record))) await drained(response);
     }
     response.end("]}");
     return null;

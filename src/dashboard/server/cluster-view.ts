@@ -2,10 +2,12 @@
 
 import type { MemberReport, StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
+import { isAlarm } from "../../core/model/status/condition.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import { formatProgress } from "../../text/members.js";
+import { clusterProblems } from "../../text/problems/cluster.js";
+import { describeProblem } from "../../text/problems/wording.js";
 import { isLed } from "../../text/service.js";
-import { clusterWarnings } from "../../text/warnings.js";
 import { whyNotReady } from "../../text/witness-health.js";
 import { span } from "../../text/words.js";
 import type { ClusterView, WitnessView } from "./view.js";
@@ -51,7 +53,9 @@ export function clusterView(input: ClusterInput): ClusterView {
       ...learners.map(({ member }) => witnessView(input, { ...member, id: member.witness }, false)),
     ],
     needed: Math.floor(config.witnesses.length / 2) + 1,
-    warnings: clusterWarnings(status).map(stopped),
+    warnings: clusterProblems(status)
+      .filter((one) => isAlarm(one) && one.code !== "no_groups")
+      .map((one) => stopped(describeProblem(one, status.clusterTimeMs))),
   };
 }
 

@@ -4,30 +4,32 @@ import type { Explanation, GroupReport } from "../../core/model/admin.js";
 import type { AgentFailsafe, FailsafeStatus } from "../../core/model/agents/failsafe-status.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
+import { movesOf } from "../../core/model/move.js";
 import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
-import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
+import { planName } from "../../core/model/plan-text.js";
+import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { GroupState, State } from "../../core/model/state.js";
 import { INTERRUPTING } from "../../core/model/status/clients.js";
 import { primaryOf } from "../../core/model/status/diagnose.js";
-import { withoutHoldReason } from "../../core/model/status/legacy-text.js";
+import { figuresOf, formatBound } from "../../core/model/status/move-outage.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { policyStatus } from "../../core/policy/policy.js";
 import { resume } from "../../core/state-machine/apply-group.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
 import { validateAbort } from "../../core/witness/requests/validate-write.js";
-import { dataPoints, withoutDataReasons } from "../../text/data.js";
+import { dataPoints, withoutDataVerdicts } from "../../text/data.js";
 import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
 import { renderOutage } from "../../text/readiness.js";
 import { formatClients } from "../../text/service.js";
-import { formatPolicyStatus } from "../../text/status.js";
-import { listed, span } from "../../text/words.js";
+import { listed, plural, span } from "../../text/words.js";
 import { groupFacts } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
 import { lanesOf } from "./lanes.js";
 import { allMoves, moveLine, moveView } from "./move-view.js";
 import { TONE_OF_STATE } from "./overview.js";
+import { surroundingsIn } from "./surroundings.js";
 import type { Actions, GroupView, Point, SiteView } from "./view.js";
 import { reasonOf, recordView, sentence, stopped } from "./words.js";
 
@@ -87,10 +89,14 @@ export function groupView({
   const records = state.history.filter(({ group, kind }) => group === id || kind === "witness");
   const past = { config, state: current, moves, records, health };
   const move = shown === undefined ? null : moveView(past, shown);
-  const rest = withoutDataReasons(report);
+  const rest = withoutDataVerdicts(report);
   const lanes = lanesOf(past, state.history, term);
   const actions = actionsOf(state, config, current, report, nowMs);
-  const { row, headline, detail, advice, output, unserved } = groupFacts(report, state.history, nowMs, heard);
+  const { row, headline, detail, advice, output, unserved } = groupFacts(
+    report,
+    state.history,
+    surroundingsIn(state, nowMs, heard),
+  );
   return {
     id,
     epoch: current.lastEpoch,
@@ -188,7 +194,6 @@ function siteView(
     health,
     failing.length === 0 ? "" : `${listed(failing)} ${failing.length === 1 ? "fails" : "fail"}`,
     ...targets.map(({ target, isIdle }) => (isIdle ? `${shortTarget(target)} is ${IDLE_TEXT}` : "")),
-    primaryOf(report) === site ? `epoch ${ticket.epoch}` : "",
     isReached && observed === undefined && primaryOf(report) !== site ? "clients are still sent here" : "",
   ];
   return {
@@ -205,7 +210,7 @@ function siteView(
           : stale
             ? "no contact"
             : abstaining
-              ? "abstains"
+              ? "paused"
               : (lookup(observations, target)?.opinion ?? "unknown"),
       ),
     })),
@@ -236,7 +241,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
     };
   const now: Point = {
     tone: standing.noteworthy ? "care" : "fine",
-    text: sentence(formatPolicyStatus(report)),
+    text: sentence(standing.message),
     notes: troubles.length > 0 || !standing.noteworthy ? [] : standing.evidence.slice(0, 6),
   };
   const needed: Point[] =
@@ -246,7 +251,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
           {
             tone: "wait",
             text: "What it would take to move automatically",
-            notes: missing.map((line) => withoutHoldReason(report.group, line)),
+            notes: missing,
           },
         ];
   return {
@@ -377,12 +382,12 @@ function actionsOf(
             isPossible: refusal === null,
             text:
               refusal === null
-                ? `The ${plan.kind} to ${plan.to} is stopped, and ${id} goes back to ${plan.from ?? "having no primary"}.`
+                ? `The ${planName(plan.kind)} to ${plan.to} is stopped, and ${id} goes back to ${plan.from ?? "having no primary"}.`
                 : sentence(refusal.message),
           },
     proposal: proposal && {
       to: proposal.to,
-      text: `A ${proposal.plan} to ${proposal.to} is proposed, because ${proposal.reason}.`,
+      text: `A ${planName(proposal.plan)} to ${proposal.to} is proposed, because ${proposal.reason}.`,
       isPlanned: proposal.plan === "failback" || proposal.plan === "switchover",
       // The proposal's own evidence has the ages of the moment at which it was made.
       evidence: report.standing.evidence,
@@ -394,21 +399,22 @@ function actionsOf(
   };
 }
 
+const MOVES_COMPARED = 3;
+
 function moveEffect(config: GroupConfig, state: GroupState, { readiness }: GroupReport): string {
-  const isCold = primaryChecks(config).length > 0;
-  const steps = plannedSteps(config, state).filter(
-    ({ step }) => (step !== "verify" || isCold) && step !== "announce",
+  const first = plannedSteps(config, state).find(({ step }) => INTERRUPTING.has(step));
+  const earlier = movesOf(state).flatMap((move) =>
+    (move.kind === "switchover" || move.kind === "failback") && move.outage?.waits?.[0]?.on !== "detection"
+      ? (move.outage ?? [])
+      : [],
   );
-  const first = steps.findIndex(({ step }) => INTERRUPTING.has(step));
-  // As in the readiness estimate: from the end of the drain, or else from the decision.
-  const counted = steps.slice(steps.findIndex(({ step }) => step === "drain") + 1);
-  const ms = counted.reduce((sum, { usualMs }) => sum + (usualMs ?? Number.NaN), 0);
+  const recent = earlier.slice(-MOVES_COMPARED).map((one) => figuresOf(one).upToMs);
   const outage =
-    first < 0
+    first === undefined
       ? "No step interrupts the service."
-      : Number.isNaN(ms)
-        ? `Clients may be without service from ${steps[first]?.step} on; there is no earlier move to estimate for how long.`
-        : `Expect about ${span(ms)} without service.`;
+      : recent.length === 0
+        ? `Clients may be without service from ${first.step} on; there is no earlier planned move to estimate for how long.`
+        : `Expect up to ${formatBound(Math.max(...recent))} without service, going by the last ${recent.length === 1 ? "planned move" : plural(recent.length, "planned move")}.`;
   const ttls = config.route.map((route) => ("ttlSeconds" in route ? route.ttlSeconds * 1000 : 0));
   const cacheMs = readiness.outage?.cacheMs ?? Math.max(0, ...ttls);
   return cacheMs === 0

@@ -53,9 +53,7 @@ function primaryChanges({ config }: GroupPast, move: AnyMove): Change[] {
   const givenMs = move.steps.findLast(({ step }) => !needsTicket(step))?.finishedAtMs ?? move.startedAtMs;
   return [
     ...(takenMs === null ? [] : [{ atMs: wallOf(move, takenMs), tone: "none", text: "none" } as const]),
-    ...(isGiven
-      ? [{ atMs: wallOf(move, givenMs), tone: "held", text: `${move.to}, epoch ${move.epoch}` } as const]
-      : []),
+    ...(isGiven ? [{ atMs: wallOf(move, givenMs), tone: "held", text: move.to } as const] : []),
   ];
 }
 

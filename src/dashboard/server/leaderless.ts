@@ -1,7 +1,9 @@
 /** The views of a witness without a leader: its own probes replace every verdict, and the rest is dated. Pure. */
+
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { AGENT_OLD_MS, formatInUse } from "../../text/failsafe.js";
 import { lastHeard, lastLed, nextSteps } from "../../text/leaderless.js";
+import { surroundingsOf } from "../../text/problems/problem.js";
 import { isServed, notServedOf, unservedHeadlines, unservedOf } from "../../text/service.js";
 import { plural, span } from "../../text/words.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
@@ -9,7 +11,7 @@ import type { AgentView, ClusterView, GroupView, Overview, SiteView, Summary } f
 import { stopped } from "./words.js";
 
 export function leaderlessFacts(report: GroupReport, status: StatusReport): GroupFacts {
-  const facts = groupFacts(report, [], status.clusterTimeMs);
+  const facts = groupFacts(report, [], surroundingsOf(status));
   const unserved = unservedOf(report, status);
   const site = report.group.ticket.site ?? report.group.observed?.site ?? null;
   const opinion = report.ownProbes?.find((one) => one.site === site)?.opinion;

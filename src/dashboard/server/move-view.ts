@@ -4,7 +4,7 @@ import type { GroupConfig } from "../../core/model/config.js";
 import { describeLoss } from "../../core/model/database/text.js";
 import { hasActed, type Move, movesOf, readMove } from "../../core/model/move.js";
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
-import { describeOutage } from "../../core/model/status/move-outage.js";
+import { describeAwaited, describeOutage, type Wait } from "../../core/model/status/move-outage.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { briefLoss } from "../../text/data.js";
 import { listed, span } from "../../text/words.js";
@@ -63,7 +63,12 @@ export function moveLine(move: AnyMove): MoveLine {
 
 export function moveView(past: GroupPast, move: AnyMove): MoveView {
   const { config, state, health } = past;
-  const failedAtMs = failureBefore(past, move);
+  const waits = move.outage?.waits?.filter(({ on }) => on !== "lease") ?? [];
+  // A record is only as early as a leader could write it, so the stored waits come first.
+  const failedAtMs =
+    waits.length === 0
+      ? failureBefore(past, move)
+      : waits.reduce((atMs, { ms }) => atMs - ms, move.startedAtMs);
   const zeroMs = failedAtMs ?? move.startedAtMs;
   const own = past.records.filter(({ epoch }) => epoch === move.epoch);
   const during = past.records.filter(
@@ -82,15 +87,6 @@ export function moveView(past: GroupPast, move: AnyMove): MoveView {
     ),
   ];
   const detectedMs = move.startedAtMs - zeroMs;
-  const detected: Bar = {
-    name: "detected",
-    state: "seen",
-    fromMs: 0,
-    lengthMs: detectedMs,
-    took: span(detectedMs),
-    usual: "",
-    text: `from the first failure, seen by ${listed(witnesses)}, until the decision`,
-  };
   const lengthMs = move.endedAtMs - zeroMs;
   const leftMs = Math.max(0, ...bars.map((bar) => bar.fromMs + bar.lengthMs)) - lengthMs;
   const isRunning = move.status === "running";
@@ -103,14 +99,14 @@ export function moveView(past: GroupPast, move: AnyMove): MoveView {
     isRunning,
     outage:
       formatOutage(past, move) + (move.loss === undefined ? "" : ` ${sentence(describeLoss(move.loss))}`),
-    timing: `${span(lengthMs)} ${isRunning ? "since" : "from"} the ${failedAtMs === null ? "decision" : "first failure"}${isRunning ? estimate : " to the end"}`,
+    timing: `${span(lengthMs)} ${isRunning ? "since" : "from"} the ${failedAtMs === null ? "decision" : waits.length === 0 ? "first recorded failure" : "first failure"}${isRunning ? estimate : " to the end"}`,
     by: move.by,
     reason: plan?.reason ?? move.reason,
     endReason: move.status === "done" ? null : (plan?.endReason ?? move.endReason),
     evidence: plan?.evidence ?? decision?.detail ?? [],
     zeroWallMs: move.startedWallMs - detectedMs,
     lengthMs,
-    bars: failedAtMs === null ? bars : [detected, ...bars],
+    bars: [...(failedAtMs === null ? [] : waitBars(waits, detectedMs, witnesses)), ...bars],
     seen: seen.slice(0, RECORDS_MAX),
     records: during
       .filter(({ kind }) => kind !== "observation")
@@ -118,6 +114,22 @@ export function moveView(past: GroupPast, move: AnyMove): MoveView {
       .map(recordView),
     isComplete: decision !== undefined && (health.since?.atMs ?? 0) < zeroMs && during.length <= RECORDS_MAX,
   };
+}
+
+/** The time before the decision. Without stored waits, nothing shows how it was spent. */
+function waitBars(waits: readonly Wait[], wholeMs: number, witnesses: readonly string[]): Bar[] {
+  const seenBy = witnesses.length === 0 ? "" : `, seen by ${listed(witnesses)}`;
+  const bar = (name: string, fromMs: number, lengthMs: number, text: string): Bar => {
+    return { name, state: "seen", fromMs, lengthMs, took: span(lengthMs), usual: "", text };
+  };
+  if (waits.length === 0)
+    return [bar("before", 0, wholeMs, `from the first recorded failure${seenBy}, until the decision`)];
+  return waits.map((wait, at) => {
+    const fromMs = waits.slice(0, at).reduce((sum, { ms }) => sum + ms, 0);
+    return wait.on === "detection"
+      ? bar("detected", fromMs, wait.ms, `the failure was confirmed${seenBy}`)
+      : bar("waited", fromMs, wait.ms, `for ${describeAwaited(wait)}`);
+  });
 }
 
 /** When the site that the move leaves began to fail; null: it did not, or that is no longer known. */
@@ -154,6 +166,7 @@ function stepBars(
       };
     }
     const firstMs = firstBegun(own, move, step) ?? begunAtMs;
+    const lease = step === "fence" ? move.outage?.waits?.find(({ on }) => on === "lease") : undefined;
     const untilMs = finishedAtMs ?? move.endedAtMs;
     const isRunning = status === "begun" && move.status === "running";
     if (isRunning) nextMs = Math.max(nextMs, begunAtMs + (usualMs ?? 0) - zeroMs);
@@ -168,7 +181,7 @@ function stepBars(
       lengthMs: untilMs - firstMs,
       took: span(untilMs - begunAtMs),
       usual,
-      text: `${what}${attempt > 1 ? `; ${attempt} attempts (the time is that of the last)` : ""}${result}`,
+      text: `${what}${attempt > 1 ? `; ${attempt} attempts (the time is that of the last)` : ""}${result}${lease === undefined ? "" : `; waited for ${describeAwaited(lease)}`}`,
     };
   });
 }

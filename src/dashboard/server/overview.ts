@@ -14,7 +14,7 @@ import {
   type Overview,
   type Tone,
 } from "./view.js";
-import { brief, recordView } from "./words.js";
+import { recordView } from "./words.js";
 
 /** Above this number, groups with the same cause share a line; groups with warnings always do. */
 const ALIKE_MAX = 3;
@@ -91,7 +91,7 @@ function groupLines(groups: readonly GroupFacts[]): Attention[] {
       return {
         ...groupLine(first),
         text: `${alike.length} groups ${state === "down" && first.unserved ? "are NOT SERVED" : TOGETHER[state]}${site === null ? "" : ` ${state === "moving" ? "to" : "at"} ${site}`}: ${named(alike.map(({ row }) => row.id))}`,
-        notes: [`For example: ${headline}. ${brief(detail)}`],
+        notes: [`For example: ${headline}. ${detail}`],
         progress: null,
         link: `/?show=${state}`,
       };

@@ -3,7 +3,6 @@ import { memoize } from "../../core/base/memoize.js";
 import { unknownGroupText } from "../../core/model/admin.js";
 import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
-import { reworded } from "../../core/model/status/legacy-text.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { explain, reportOf } from "../../core/witness/status/report.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";
@@ -75,14 +74,14 @@ export class Renderer {
 
   /** The view of a group as JSON, or a JSON string that says why there is none. */
   detail(topic: Topic): string {
-    return reworded(JSON.stringify(this.#view(topic)));
+    return JSON.stringify(this.#view(topic));
   }
 
   /** A move for the post-mortem, or why there is none. */
   move(topic: Topic): { readonly markdown: string } | { readonly refusal: string } {
     const view = this.#view(topic);
     if (typeof view === "string" || view.move === null) return { refusal: String(view) };
-    return { markdown: reworded(moveMarkdown(view.move, this.#read().cluster.status.cluster)) };
+    return { markdown: moveMarkdown(view.move, this.#read().cluster.status.cluster) };
   }
 
   #view({ group, epoch }: Topic): GroupView | string {
@@ -111,7 +110,7 @@ export class Renderer {
 type Part = readonly [name: string, text: string];
 
 function part(name: string, value: unknown): Part {
-  return [name, `${JSON.stringify(name)}:${reworded(JSON.stringify(value))}`];
+  return [name, `${JSON.stringify(name)}:${JSON.stringify(value)}`];
 }
 
 const rowPart = memoize((row: Row) => part(`row/${row.id}`, row));

@@ -2,10 +2,12 @@
  * The facts of all groups, round after round. Evaluating groups is most of the dashboard's work, so an idle group is
  * re-evaluated only when one of its inputs has changed, and periodically for changes caused by time alone.
  */
+
 import type { GroupReport } from "../../core/model/admin.js";
 import type { AgentFailsafe } from "../../core/model/agents/failsafe-status.js";
 import type { State } from "../../core/model/state.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
+import { surroundingsIn } from "./surroundings.js";
 import { areSame } from "./thread-copy.js";
 
 /** Every group is evaluated at least this often, so that "just moved" expires, for example. Unit: ms. */
@@ -60,7 +62,7 @@ export class Rows {
     if (report === null) return null;
     const targets = report.sites.flatMap((site) => site.targets.map(({ target }) => target));
     const inputs = isAtRest(report) ? inputsFor(targets) : null;
-    return { facts: groupFacts(report, state.history, nowMs, heard), targets, inputs };
+    return { facts: groupFacts(report, state.history, surroundingsIn(state, nowMs, heard)), targets, inputs };
   }
 }
 

@@ -193,7 +193,7 @@ export interface SiteView {
   /** For each target, each witness's opinion, in the order of `GroupView.witnesses`. */
   readonly targets: readonly {
     readonly name: string;
-    readonly opinions: readonly (Opinion | "no contact" | "abstains" | "not probed")[];
+    readonly opinions: readonly (Opinion | "no contact" | "paused" | "not probed")[];
   }[];
 }
 

@@ -39,13 +39,8 @@ export function reasonOf({ reason }: Pick<Plan, "reason">): string {
   return stopped(`Reason: ${reason}`);
 }
 
-/** Removes the parts in brackets; the group's page shows them in full. */
-export function brief(text: string): string {
-  return text.replace(/ \([^()]*\)/g, "");
-}
-
 /** What docs/reference/errors.md advises for the code of a step; null: nothing that helps on this page. */
-export function remedyOf(code: string): string | null {
+export function remedyOfStep(code: string): string | null {
   if (NO_ADVICE.includes(code)) return null;
   for (const { columns, rows } of STEPS) {
     const row = rows.find(([codes]) => (typeof codes === "string" ? codes === code : codes.includes(code)));

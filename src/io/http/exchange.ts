@@ -102,7 +102,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     const onAbort = (): void => fail("cancelled", "had not answered when the step was stopped");
     const timer = setTimeout(() => {
       const what = isConnected ? "did not answer" : "could not be reached";
-      fail("api_timeout", `${what} within ${Math.round(budget.timeoutMs)} ms`);
+      fail("api_timeout", `${what} in time`);
     }, budget.timeoutMs);
     const payload = request.body === undefined ? null : Buffer.from(JSON.stringify(request.body));
     const connection = httpConnection({
@@ -237,7 +237,7 @@ export function connectHttp(
         );
       }
     };
-    const onLate = (): void => end(["api_timeout", `could not be reached within ${timeoutMs} ms`, true]);
+    const onLate = (): void => end(["api_timeout", "could not be reached in time", true]);
     const onError = (error: Error): void => {
       const bansOnlyTunnel =
         to.protocol === "http:" && error instanceof ProxyRefusal && !PROXY_FAULTS.includes(error.status);

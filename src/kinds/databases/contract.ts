@@ -74,6 +74,8 @@ export interface Database {
   prepareTlsReload?(signal: AbortSignal): Promise<() => Promise<unknown>>;
   /** Why it cannot keep `loss: none`, as a short clause; null: it can. With a reason, no `sync` job names a site. */
   readonly whyAsynchronous: string | null;
+  /** See `DataFacts`. */
+  readonly isDurable?: boolean;
   /** A command that ends all writes at once. It is run as root when the lease ends, even if the agent is dead. */
   readonly stopCommand: readonly string[];
   /** A command that keeps the next start read-only. A managed server's unit runs it as root, and fails if it fails. */

@@ -87,9 +87,9 @@ export class Kept {
     { discard }: Rejoin,
     limit: number = DISCARD_MAX,
   ): Promise<void> {
-    const { id, transactions, keptIn } = found;
+    const { id, transactions, keptIn, tables } = found;
     const isWaiting = (transactions ?? Infinity) > limit && discard !== id;
-    const diverged = { id, transactions, keptIn, isWaiting };
+    const diverged = { id, transactions, keptIn, isWaiting, ...(tables && { tables }) };
     await this.record(diverged);
     const { group, site } = this.#place;
     if (isWaiting)

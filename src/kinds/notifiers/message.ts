@@ -18,9 +18,8 @@ import {
   severityOf,
   severityOfNotice,
 } from "../../core/model/notify.js";
-import { afterMove, namesCommand, reworded } from "../../core/model/status/legacy-text.js";
 import { oneLine } from "../../io/log/printable.js";
-import { byImportance, clauseOf, inCluster, titleOf } from "./title.js";
+import { byImportance, inCluster, titleOf } from "./title.js";
 
 export interface Message extends Digest, Pick<OwedMessage, "opens" | "resolves"> {
   /** The same for every attempt, at every witness. */
@@ -39,6 +38,14 @@ export interface Message extends Digest, Pick<OwedMessage, "opens" | "resolves">
   readonly incident?: { readonly key: string; readonly isOver: boolean };
   /** The URL of a dashboard's first page. */
   readonly dashboard?: string | undefined;
+  /** What has broken in its groups, as `status` words it when the message is sent. */
+  readonly causes?: readonly Cause[];
+}
+
+export interface Cause {
+  readonly code: string;
+  readonly group: string;
+  readonly text: string;
 }
 
 /** Room for the line that counts what was left out. Unit: bytes. */
@@ -93,11 +100,11 @@ export function linkOf({ dashboard, notices }: Message): string | undefined {
 export function alarmMessage(cluster: string, receiver: string, witness: string, alarm: Alarm): Message {
   const { event, index, wallMs, groups, takeover, opens = [], resolves = [] } = alarm;
   const notices = (groups ?? [{ group: null, text: alarm.text }]).map(
-    ({ group, text }): Notice => ({
+    ({ group, ...news }): Notice => ({
       event,
       subject: group ?? witness,
       group,
-      text,
+      ...news,
       switch: null,
       ...(takeover && { takeover }),
       count: 1,
@@ -156,13 +163,25 @@ export function linesOf(
     if (room >= 0) kept.set(notice, line);
     else left[notice.event] = (left[notice.event] ?? 0) + notice.count;
   }
+  const causes = causesIn(message)
+    .map(({ group, text }) => plain(`Now, for ${group}: ${oneLine(text, OUTAGE_TEXT_MAX)}.`))
+    .filter((line) => {
+      room -= Buffer.byteLength(line) + 1;
+      return room >= 0;
+    });
   const counts = ALL_EVENTS.flatMap((event) => (left[event] ? [`${left[event]} ${event}`] : []));
   const isFirst = (one: Notice): number => Number(isOutage(one) && !one.outdated);
   return [
     ...notices.toSorted((a, b) => isFirst(b) - isFirst(a)).flatMap((notice) => kept.get(notice) ?? []),
+    ...causes,
     ...(counts.length === 0 ? [] : [`Not listed: ${counts.join(", ")}. See: pointsman history`]),
     ...(link === undefined ? [] : [link]),
   ];
+}
+
+/** A pager's message is divided among its incidents. */
+function causesIn({ causes = [], notices }: Message): Cause[] {
+  return causes.filter(({ group }) => notices.some((one) => one.group === group));
 }
 
 function fitted(line: string, maxBytes: number): string {
@@ -180,23 +199,16 @@ function lineOf(notice: Notice): string {
     ...(count === 1 || leave ? [] : [`${count} times since ${clock(firstWallMs)}`]),
   ];
   const when = clock(wallMs) + (remarks.length === 0 ? "" : ` (${remarks.join("; ")})`);
-  const line = `${when}: ${oneLine(sentenceOf(notice), 2 * OUTAGE_TEXT_MAX)}`;
+  const line = `${when}: ${oneLine(notice.text, 2 * OUTAGE_TEXT_MAX)}`;
   const advice = adviceOn(notice);
   return advice === "" ? line : `${line.replace(/\.$/, "")}.${advice}`;
 }
 
-/** A move is described in the words of the title. */
-function sentenceOf(notice: Notice): string {
-  const text = reworded(notice.text);
-  const rest = afterMove(text);
-  return rest === undefined ? text : clauseOf(notice, notice.subject) + rest;
-}
-
 function adviceOn(notice: Notice): string {
-  const { event, group, text, outdated } = notice;
+  const { event, group, outdated } = notice;
   if (outdated) return "";
   if (event === "proposal") return ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`;
-  if (!isCritical(notice) || namesCommand(text)) return "";
+  if (!isCritical(notice)) return "";
   return ` See: pointsman ${group === null ? "status" : `explain ${group}`}`;
 }
 
@@ -223,6 +235,7 @@ export function jsonOf(message: Message, witness: string, attempt: number): obje
       time: isoTime(wallMs),
     })),
     omitted,
+    causes: causesIn(message),
   };
 }
 

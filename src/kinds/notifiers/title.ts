@@ -1,4 +1,5 @@
 /** The subject of a message: its one most important piece of news, in names and fixed words only. */
+
 import { shortened } from "../../core/base/shortened.js";
 import { REJOIN_WAITS } from "../../core/model/database/data.js";
 import {
@@ -9,8 +10,8 @@ import {
   type NotifyEvent,
   rankOf,
 } from "../../core/model/notify.js";
+import { isUnchecked } from "../../core/model/old-records.js";
 import type { PlanKind } from "../../core/model/state.js";
-import { isNoLongerChecked } from "../../core/model/status/legacy-text.js";
 import { oneLine } from "../../io/log/printable.js";
 
 /** Maximum number of names in a title, and of characters. */
@@ -83,8 +84,8 @@ function withOthers(names: readonly string[]): string {
 }
 
 /** The news in a few words. `who`: the names of its subjects. */
-export function clauseOf(news: News, who: string, isPlural = false): string {
-  const { event, switch: move, cause, observing, leave, outdated, text = "" } = news;
+function clauseOf(news: News, who: string, isPlural = false): string {
+  const { event, switch: move, cause, observing, leave, outdated } = news;
   const verb = (singular: string, plural: string): string => (isPlural ? plural : singular);
   if (leave !== undefined) {
     const leaves = leave === "running" ? verb("is leaving", "are leaving") : verb("has left", "have left");
@@ -98,7 +99,7 @@ export function clauseOf(news: News, who: string, isPlural = false): string {
   const way = wayOf(news);
   if (event === "switch_blocked" && move !== null) return `${who} would have failed over${way}`;
   if (event === "switch_done" && stays(news)) return `${who} ${verb("stays", "stay")}${way}`;
-  if (event === "served" && isNoLongerChecked(text)) return `the outage of ${who} is no longer tracked`;
+  if (event === "served" && isUnchecked(news)) return `the outage of ${who} is no longer tracked`;
   const is = outdated ? verb("was", "were") : verb("is", "are");
   const cannot = outdated ? `${who} could not fail over` : `${who} CANNOT FAIL OVER`;
   const twice = `an agent of ${who} ${outdated ? "ran twice" : "RUNS TWICE"}`;

@@ -46,6 +46,7 @@ type Internal =
   | "hasCrashed"
   | "isSilent"
   | "disk"
+  | "isDurable"
   | "whyAsynchronous";
 
 const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
@@ -62,7 +63,13 @@ const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   blockingReader: optional(string),
   progress: optional(string),
   diverged: optional(
-    message<Diverged>({ id: string, transactions: nullable(count), keptIn: string, isWaiting: flag }),
+    message<Diverged>({
+      id: string,
+      transactions: nullable(count),
+      keptIn: string,
+      isWaiting: flag,
+      tables: optional(string),
+    }),
   ),
 });
 

@@ -48,7 +48,7 @@ export interface LeavePreview {
 const strings = list(string);
 
 /** LeaveProgress. */
-export const leave: MessageCodec<Leave> = message<Leave>({
+export const leave: MessageCodec<Leave> = message<Omit<Leave, "by">>({
   site: nullable(branded(siteId, string)),
   standbys: strings,
   primaries: strings,

@@ -41,7 +41,7 @@ import type {
   WitnessRecord,
 } from "../../core/model/state.js";
 import { PLAN_CAUSES } from "../../core/model/state.js";
-import type { MoveOutage } from "../../core/model/status/move-outage.js";
+import type { MoveOutage, Wait } from "../../core/model/status/move-outage.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
   branded,
@@ -160,7 +160,12 @@ const proposal = message<Proposal>({
   rejected: nullable(operatorDecision),
 });
 
-const moveOutage = message<MoveOutage>({ upToMs: millis, cacheMs: optional(millis) });
+const moveOutage = message<MoveOutage>({
+  upToMs: millis,
+  cacheMs: optional(millis),
+  ttlMs: optional(millis),
+  waits: missingIfEmpty(list(message<Wait>({ on: string, ms: millis }))),
+});
 
 const plan = message<
   Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWallMs" | "leavesDownSite" | "isForShutdown">
@@ -363,6 +368,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   groups: list(groupReport),
   tls: optional(tlsReport),
   loneFile: optional(string),
+  unheard: missingIfEmpty(list(string)),
   unstatedFences: missingIfEmpty(list(string)),
   runtimes: missingIfEmpty(
     list(message<RuntimeReport>({ name: string, node: string, nghttp2: optional(string) })),
@@ -391,6 +397,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
           group: string,
           serving: nullable(epochCount),
           trouble: nullable(string),
+          unit: optional(string),
           running: optional(flag),
           ungated: optional(flag),
           ports: optional(

@@ -3,7 +3,9 @@
  *
  * The witness that receives a call checks the role before forwarding a write, as the leader only sees that witness.
  */
+
 import type { CallerRole } from "../../core/model/access.js";
+import { joinedNames } from "../../core/model/asked-by.js";
 import { roleOfMethod } from "../../protocol/admin/methods.js";
 import { ADMIN_SERVICE } from "../../protocol/admin/proto.js";
 import { TEXT_MAX } from "../../protocol/admin/requests.js";
@@ -18,15 +20,12 @@ export function roleFor(path: string): CallerRole | null {
 }
 
 /** Names that could be mistaken for an automatic decision or an authenticated caller. */
-const RESERVED = /^(policy(?![\w.-])|(viewer|operator|admin)\/|token |local at |unproven from )/i;
+const RESERVED = /^(policy(?![\w.-])|(viewer|operator|admin)\/|token |(local|root) at |unproven from )/i;
 
 /**
  * The `by` of a write: the caller's name, followed by the name it claimed. A cluster without TLS has no authenticated
  * names, and its programs read back what they wrote, so there the claimed name is used alone unless it is reserved.
  */
 export function askedBy(caller: string, claimed: string, hasTls: boolean): string {
-  if (!hasTls && !RESERVED.test(claimed)) return claimed;
-  if (caller.endsWith(`/${claimed}`)) return caller;
-  const room = TEXT_MAX - `${caller} (says: )`.length;
-  return `${caller} (says: ${claimed.slice(0, room).replace(/\p{Surrogate}$/u, "")})`;
+  return !hasTls && !RESERVED.test(claimed) ? claimed : joinedNames(caller, claimed, TEXT_MAX);
 }

@@ -76,6 +76,10 @@ export class LocalRules implements Guard {
     this.#allowance = new Allowance(first.allow, this.#atStart, file.path);
   }
 
+  get path(): string {
+    return this.#file.path;
+  }
+
   /** The file as it was last read without errors. */
   get local(): LocalConfig {
     return this.#local;

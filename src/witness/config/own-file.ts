@@ -6,6 +6,7 @@
  * - It lists only this witness, although the cluster has more. A witness without data goes by its file, so it would
  *   found a second cluster.
  */
+
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { AcceptedConfig, ConfigResult } from "../../config/config.js";
@@ -16,7 +17,8 @@ import { readConfigText } from "../../config/read-file.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { replaceFile } from "../../io/files.js";
 import type { Log } from "../../io/log/log.js";
-import { editedFileWarning, loneFileWarning } from "../../text/warnings.js";
+import { problem } from "../../text/problems/problem.js";
+import { describeProblem } from "../../text/problems/wording.js";
 
 /** The file as it was at the start. */
 export interface OwnConfig extends AcceptedConfig {
@@ -75,13 +77,19 @@ export class OwnFile {
     const isLone = read.kind === "accepted" && read.config.witnesses.length === 1;
     this.#loneFinds = isLone && inForce.witnesses.length > 1 ? this.#loneFinds + 1 : 0;
     if (this.#loneFinds === 2)
-      this.#log.warn({ code: "config_differs" }, loneFileWarning(this.#witness, this.#path));
+      this.#log.warn(
+        { code: "config_differs" },
+        describeProblem(problem("config_lone", "warning", { witness: this.#witness, path: this.#path })),
+      );
     if (this.#compared?.[0] === read && this.#compared[1] === inForce) return;
     this.#compared = [read, inForce];
     const wasEdited = this.#isEdited;
     this.#isEdited = read.kind === "refused" || (await this.#hasChange(read, inForce));
     if (this.#isEdited && !wasEdited)
-      this.#log.warn({ code: "config_differs" }, editedFileWarning(this.#witness));
+      this.#log.warn(
+        { code: "config_differs" },
+        describeProblem(problem("config_edited", "warning", { witness: this.#witness })),
+      );
   }
 
   async #hasChange(read: AcceptedConfig, inForce: ClusterConfig): Promise<boolean> {

@@ -3,6 +3,7 @@
  * preflight check of each group whose switch procedure differs. Anything that the local file forbids is not tried.
  */
 
+import { access, constants } from "node:fs/promises";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { isSame, isSameGroup } from "../../config/difference.js";
 import { singleProbes } from "../../config/single-probes.js";
@@ -39,7 +40,7 @@ import { checkSubject, RUNNING_SUBJECT, startedRefusal, switchSubject } from "./
 
 export interface TrialTools {
   readonly witness: string;
-  readonly rules: Pick<LocalRules, "refresh" | "forbiddenIn" | "local">;
+  readonly rules: Pick<LocalRules, "refresh" | "forbiddenIn" | "ofSecret" | "local" | "path">;
   readonly started: Started;
   readonly prober: Pick<Prober, "run">;
 }
@@ -65,6 +66,30 @@ export async function tryHere(
   tools: TrialTools,
 ): Promise<readonly TrialFinding[]> {
   await tools.rules.refresh();
+  const findings = await tryParts(state, config, tools);
+  const [first] = findings;
+  if (first === undefined || first.outcome === "passed") return findings;
+  const secrets = await lackingSecrets(config, tools.rules);
+  return secrets.length === 0
+    ? findings
+    : findings.with(0, { ...first, secrets, localFile: tools.rules.path });
+}
+
+/** A forbidden secret is not looked at. */
+async function lackingSecrets(config: ClusterConfig, rules: TrialTools["rules"]): Promise<string[]> {
+  const lacking = new Set<string>();
+  for (const use of usesIn(config).filter((one) => one.kind === "secret"))
+    if (rules.ofSecret(use.ref) !== null) lacking.add(use.place);
+    else if (use.place.startsWith("/"))
+      await access(use.place, constants.R_OK).catch(() => lacking.add(use.place));
+  return [...lacking].slice(0, TRIAL_FINDINGS_MAX);
+}
+
+async function tryParts(
+  state: () => State,
+  config: ClusterConfig,
+  tools: TrialTools,
+): Promise<readonly TrialFinding[]> {
   const forbidden = tools.rules.forbiddenIn(config);
   if (forbidden.length > 0)
     return forbidden

@@ -30,8 +30,8 @@ export function switchSubject(group: string): string {
 export function itemsOf(state: State, config: ClusterConfig, results: TrialResults): readonly TrialItem[] {
   const bySubject = new Map<string, TrialItem["results"][number][]>();
   for (const [witness, findings] of results)
-    for (const { subject, outcome, text } of findings ?? [])
-      bySubject.set(subject, [...(bySubject.get(subject) ?? []), { witness, outcome, text }]);
+    for (const { subject, ...result } of findings ?? [])
+      bySubject.set(subject, [...(bySubject.get(subject) ?? []), { witness, ...result }]);
   const checks = new Map(allTargets(config).map((check) => [checkSubject(check.key), check]));
   const clients = new Set(config.groups.map(({ id }) => checkSubject(clientKey(id))));
   // A witness that reports nothing about a check has seen it pass, unless it ran no trial at all.

@@ -97,7 +97,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
   );
   if (outcome.kind === "done") return [];
   const site = isForTarget(one) ? target.site : null;
-  const message = `the rehearsal of ${name}${site === null ? "" : ` for site ${site}`} fails: ${describeFailure(outcome)}`;
+  const message = `the test run of ${name}${site === null ? "" : ` for site ${site}`} fails: ${describeFailure(outcome)}`;
   if (isPowerOff) return [powerOffFault(message)];
   return [{ step, site, stops: "this_witness", code: "rehearsal_failed", message }];
 }

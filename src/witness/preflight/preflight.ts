@@ -17,7 +17,6 @@ import {
 import { lookup } from "../../core/model/group.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import type { State, StepName, StepOutcome } from "../../core/model/state.js";
-import { withoutTimeouts } from "../../core/model/status/legacy-text.js";
 import { type Fault, stopsFailover } from "../../core/model/status/readiness.js";
 import { withDeadline } from "../../io/deadline.js";
 import { announceCodeOf } from "../../io/http/webhook.js";
@@ -310,7 +309,7 @@ const CODES_WITH_NUMBERS: readonly string[] = ["dns_badtime", "api_busy", "rehea
 
 /** Each new text is a write to the log, and witnesses that report the same text share a line in `status`. */
 function withStableText(finding: Fault, before: readonly Fault[]): Fault {
-  const message = withoutTimeouts(finding.message);
+  const { message } = finding;
   const withoutDigits = (text: string): string => text.replaceAll(/\d+/g, "");
   const same = CODES_WITH_NUMBERS.includes(finding.code)
     ? before.find((one) => one.site === finding.site && withoutDigits(one.message) === withoutDigits(message))

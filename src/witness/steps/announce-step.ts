@@ -6,9 +6,11 @@
  *
  * A switch that failed has no such step: the leader notifies subscribers as soon as it has ended.
  */
+
 import type { AnnounceConfig } from "../../core/model/config.js";
 import type { DataLoss } from "../../core/model/database/data.js";
 import { lossClause } from "../../core/model/database/text.js";
+import { planName } from "../../core/model/plan-text.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { postWebhook, showUrl } from "../../io/http/webhook.js";
 import { pause } from "../../io/net/pause.js";
@@ -101,8 +103,8 @@ function announce(context: StepContext): Announcement {
   const result = resultOf(context);
   const what =
     result === "done"
-      ? `group ${facts.group} moved${from} to ${plan.to} (${plan.kind}, epoch ${plan.epoch}): ${plan.reason}`
-      : `${plan.kind} of group ${facts.group}${from} to ${plan.to} ${result === "failed" ? "FAILED" : "was undone"} (epoch ${plan.epoch}): ${plan.endReason}`;
+      ? `group ${facts.group} moved${from} to ${plan.to} (${planName(plan.kind)}): ${plan.reason}`
+      : `${planName(plan.kind)} of group ${facts.group}${from} to ${plan.to} ${result === "failed" ? "FAILED" : "was undone"}: ${plan.endReason}`;
   return {
     ...facts,
     result,

@@ -23,9 +23,12 @@ test("the script fails over, finishes a switchover whose leader is killed, and l
     result.switches.map(({ act }) => act),
     ["failover", "switchover, leader killed in it"],
   );
-  assert.match(stdout, /shop failed over to b; up to .* without service.*\. No standby until a returns\./);
-  assert.match(stdout, /first switch of shop .* is done: .* a is primary\n/);
-  assert.match(stdout, /switchover of shop .* is done: .* a is primary; up to .* without service/);
+  assert.match(
+    stdout,
+    /shop failed over from a to b: .*up to .* without service.*\. No standby until a returns\./,
+  );
+  assert.match(stdout, /shop started at a: a is primary\n/);
+  assert.match(stdout, /shop switched over from b to a: a is primary; up to .* without service/);
   const [, killed, successor] = /(w-.) was the leader.*(w-.) leads now and finished/s.exec(stdout) ?? [];
   assert.notEqual(successor, killed, stdout);
   assert.deepEqual(readdirSync(directory), []);

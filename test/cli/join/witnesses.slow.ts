@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { asSeenByJoiner } from "../../../src/core/model/status/legacy-text.js";
 import { until } from "../../support/until.js";
 import { call, type Running, run, start } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";
@@ -49,7 +48,6 @@ test("the same line works after an interruption at each step, and after the witn
   await until("it is back", members);
   await joinWitness("b", "w-b", token, "127.0.0.2");
   assert.match(succeeded(await done), /Next: pointsman invite witness$/m);
-  assert.match(asSeenByJoiner(succeeded(await done)), /^Next, where you ran/m);
   assert.equal(await members(), "w-a voter 127.0.0.1, w-b voter 127.0.0.2");
   await assertStored("127.0.0.2");
 });

@@ -64,9 +64,9 @@ const LEASED: StatusReport = {
 it("shows what each agent lets in, which witnesses hear it, and what the others say", () => {
   assert.equal(
     renderAgents(LEASED, PLAIN),
-    `GROUP shop   primary lyon   epoch 5 for 39 s   lease 3.0 s   answered by w1
+    `GROUP shop   primary lyon   for 39 s   lease 3.0 s   answered by w1
   agent  site   gate                 heard by
-  a-1    lyon   open, epoch 5        all witnesses
+  a-1    lyon   open                 all witnesses
   b-1    paris  w1 does not hear it  w1; not by w2; w3 cannot tell
   b-1: w2: agent b-1 is silent for 3530 ms, for 4.0 s`,
   );

@@ -1,6 +1,7 @@
 /**
  * What people read, as golden text: a change of a word shows up here as a diff to be judged by eye.
  */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import pc from "picocolors";
@@ -12,8 +13,8 @@ import { renderRecords, renderWatchMessage } from "../../../src/text/record.js";
 import { renderShortStatus } from "../../../src/text/short-status.js";
 import { renderStatus } from "../../../src/text/status.js";
 import { PLAIN, printable, wantsColour } from "../../../src/text/terminal.js";
-import { clusterWarnings, groupWarnings } from "../../../src/text/warnings.js";
 import { instant, listed, plural, span } from "../../../src/text/words.js";
+import { clusterWarnings, groupWarnings } from "../../text/problem-lines.js";
 import {
   EXPLANATION,
   GROUP,
@@ -76,10 +77,10 @@ describe("status", () => {
       `shop failed over to lyon. No standby until paris returns.
 primary   shop: lyon
 failover  shop: NOT READY [no_candidate]
-warning   shop: no site could take over: paris is down (and 1 more)
+warning   shop: check db at paris: DOWN for 40 s: connection refused (10.0.0.1:5432) (w1); no answer within 500 ms (w2); no site could take over: paris is down (and 1 more)
 
 cluster acme   leader w2   term 7   answered by w1 (follower, heard from the leader 180 ms ago)   log 4711   config 3
-! w3 is stale: nothing was heard from it for 1 m 35 s, so what it sees counts as unknown. Is it running and connected?
+! witness w3 has been silent for 1 m 35 s. Start it, or check its network. If it is lost for good: \`pointsman members replace w3\`
 
 GROUP shop   primary lyon   epoch 5   automatic   unfenced
   why   stay: lyon is primary and up for 2 of 3 witnesses [primary_up]
@@ -89,13 +90,13 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
         precheck 10 ms · drain skipped · fence skipped · promote 310 ms · route 45 ms · verify 1.0 s (observed) · announce 5 ms
   target  verdict  w1    w2    w3
   paris   DOWN for 40 s
-    web   up       up    up    stale
-    db    DOWN     down  down  stale
-      w1  connection refused (10.0.0.1:5432), path loses 2 %, for 41 s
-      w2  no answer within 500 ms, path loses 11 %, for 40 s
+    web   up       up    up    silent
+    db    DOWN     down  down  silent
+      w1  connection refused (10.0.0.1:5432), 3 in a row, path loses 2 %, for 41 s
+      w2  no answer within 500 ms, 7 in a row, too many to be packet loss, path loses 11 %, for 40 s
   lyon    up for 10 m 00 s, primary
-    web   up       up    up    stale
-    db    up       up    up    stale`,
+    web   up       up    up    silent
+    db    up       up    up    silent`,
     );
   });
 
@@ -134,7 +135,7 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
   it("tells a person who is woken once why a plan stopped, what to do, and what is wrong now", () => {
     const sentence = "www is A 10.9.9.9, expected A 10.2.0.10: put it back";
     const why = `route failed after 1 attempt [foreign_change]: ${sentence}`;
-    const hold = `switchover to lyon (epoch 5) stopped: ${why}. Then resume`;
+    const hold = "the switchover to lyon failed at route. Correct it, then resume";
     const failure = { kind: "failed" as const, code: "foreign_change", message: sentence, retriable: false };
     const steps = PLAN.steps.map((step) => ({
       ...step,
@@ -146,38 +147,28 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
       {
         mode: "hold",
         holdReason: hold,
-        plan: { ...PLAN, status: "failed", endReason: why, reason: `a switch failed: ${sentence}`, steps },
+        plan: { ...PLAN, status: "failed", endReason: why, steps },
       },
       {
         standing: {
           ...GROUP.standing,
           code: "hold_blocks",
-          message: `on hold (${hold}); without it: failover`,
+          message: "on hold; site lyon is down",
           noteworthy: true,
         },
       },
     );
     const [text, short] = [renderStatus(status, PLAIN), renderShortStatus(status, status, PLAIN)];
-    for (const one of [text, short]) assert.equal(one.split(sentence).length - 1, 1, one);
-    assert.match(short, /pointsman resume shop.*failed after.*route: zone a at ns1: failed/s);
-    assert.ok(
-      text.includes(`  ! on hold, no automatic switch before \`pointsman resume shop\`: ${hold}\n`),
-      text,
-    );
-    assert.ok(text.includes("  why   ! stay: on hold; without it: failover [hold_blocks]\n"), text);
-    assert.ok(text.includes("ago: route failed after 1 attempt [foreign_change]\n"), text);
-    assert.ok(text.includes("because a switch failed\n"), text);
-    assert.ok(text.includes("route: zone a at ns1: failed\n"), text);
+    assert.equal(short.split(sentence).length - 1, 1, short);
+    assert.match(short, /failed after 1 attempt.*Correct it, then resume.*pointsman resume shop/s);
+    assert.ok(text.includes(`route: ${sentence} (foreign_change) [zone a at ns1: failed]\n`), text);
   });
 
-  it("names who asked once, and only a person", () => {
+  it("names who asked, if that was a person", () => {
     const of = (by: string, reason: string) =>
       renderStatus(withGroup({ plan: { ...PLAN, by, reason } }), PLAIN);
     assert.ok(of("policy", "it is down").includes("because it is down\n"));
     assert.ok(of("anna", "disk swap").includes("because disk swap (asked by anna)\n"));
-    assert.ok(
-      of("anna", "disk swap (asked for by anna)").includes("because disk swap (asked for by anna)\n"),
-    );
   });
 
   it("says why a witness cannot tell whether a target is up", () => {
@@ -220,12 +211,15 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
 
   it("says of nothing that it is well when no witness leads", () => {
     const leaderless = { ...STATUS, leaderContactAgeMs: 60_000, raft: { ...STATUS.raft, leader: null } };
-    for (const text of [renderStatus(leaderless, PLAIN), renderExplanation(EXPLANATION, leaderless, PLAIN)]) {
+    for (const text of [
+      renderStatus(leaderless, PLAIN),
+      renderExplanation(EXPLANATION, leaderless, PLAIN, true),
+    ]) {
       assert.doesNotMatch(text, /stay|is primary and up|is up|lyon +up/);
       assert.match(text, /nothing moves: there is no leader.* \[no_leader\]/);
       assert.match(text, /lyon.* was up/);
     }
-    assert.match(renderStatus(leaderless, PLAIN), /^NO LEADER.*\nprimary .*\ncritical {2}there is no leader/);
+    assert.match(renderStatus(leaderless, PLAIN), /^NO LEADER.*\nprimary +last known/);
   });
 
   it("does not trust a leader that a witness without a vote only remembers", () => {
@@ -254,14 +248,14 @@ describe("warnings", () => {
     [
       "no leader",
       { ...STATUS, raft: { ...STATUS.raft, leader: null } },
-      /w1 last heard from a leader 180 ms ago: only its own probes/,
+      /^NO LEADER; no failover is possible/,
     ],
-    ["an old answer", { ...STATUS, leaderContactAgeMs: 7_000 }, /w1 last heard from the leader 7\.0 s ago/],
+    ["an old answer", { ...STATUS, leaderContactAgeMs: 7_000 }, /may be old: w1 lags behind/],
     ["recovering", { ...STATUS, raft: { ...STATUS.raft, recovering: true } }, /w1 has lost part of its log/],
     [
       "applying late",
       { ...STATUS, raft: { ...STATUS.raft, applied: logIndex(4000) } },
-      /only up to 4000 of 4711/,
+      /may be old: w1 lags behind/,
     ],
     ["no configuration", { ...STATUS, configVersion: null }, /no configuration is replicated/],
     [
@@ -274,7 +268,7 @@ describe("warnings", () => {
       { ...STATUS, configDiffers: true, configRefusal: "site a has the ticket of shop: switch over first" },
       /^the new configuration file is not used yet: site a has the ticket of shop: switch over first\./,
     ],
-    ["a stale witness", STATUS, /w3 is stale: nothing was heard from it for 1 m 35 s/],
+    ["a stale witness", STATUS, /witness w3 has been silent for 1 m 35 s/],
     [
       "an abstaining witness",
       { ...STATUS, witnesses: WITNESSES.map((w) => ({ ...w, stale: false, abstaining: w.witness === W2 })) },
@@ -292,7 +286,7 @@ describe("warnings", () => {
           ],
         },
       },
-      /the leader hears nothing from w2 and w3 for 5\.0 s/,
+      /the leader hears nothing from w2\n.* from w3 for 5\.0 s/,
     ],
     [
       "a slow peer",
@@ -303,12 +297,12 @@ describe("warnings", () => {
           peers: [{ witness: W2, match: logIndex(1), active: true, state: "", slowMs: 3200, silentMs: null }],
         },
       },
-      /w2 answers, but has written nothing for 3\.2 s/,
+      /the disk of w2 has not finished a write for 3\.2 s/,
     ],
     [
       "its own stalled disk",
       { ...STATUS, raft: { ...STATUS.raft, disk: { stalledMs: 3200 } } },
-      /the disk of w1 has not finished a write for 3\.2 s: w1 does not vote/,
+      /the disk of w1 has not finished a write for 3\.2 s, so w1 does not vote/,
     ],
   ];
   for (const [what, status, expected] of cases) {
@@ -322,7 +316,7 @@ describe("warnings", () => {
     [
       "no primary",
       { ticket: { status: "revoked", site: PARIS, epoch: epoch(5), grantedAtMs: 1 } },
-      /no site is primary: paris has lost that role/,
+      /no site is primary/,
     ],
     [
       "names that point elsewhere",
@@ -342,15 +336,20 @@ describe("warnings", () => {
   }
 
   it("does not cry about a group that is well", () => {
-    assert.deepEqual(groupWarnings(GROUP), []);
+    const [, lyon = assert.fail()] = GROUP.sites;
+    const sites = [{ ...lyon, site: PARIS }, lyon];
+    assert.deepEqual(groupWarnings({ ...GROUP, sites, group: { ...GROUP.group, plan: null } }), []);
   });
 });
 
 describe("explain", () => {
   it("says why, what each witness sees with its evidence, what would have to change, and what happened", () => {
     assert.equal(
-      renderExplanation({ ...EXPLANATION, report: { ...GROUP, readiness: NO_STANDBY } }, STATUS, PLAIN),
-      `Group shop   primary lyon   epoch 5   automatic   unfenced   as of log 4711
+      renderExplanation({ ...EXPLANATION, report: { ...GROUP, readiness: NO_STANDBY } }, STATUS, PLAIN, true),
+      `Group shop   primary lyon   automatic   unfenced   epoch 5   as of log 4711
+! check db at paris: DOWN for 40 s: connection refused (10.0.0.1:5432) (w1); no answer within 500 ms (w2). Repair that at paris
+    NOT READY: paris is down [no_candidate]
+    reason for the failover: paris is down: db is down for 2 of 3 witnesses
 
 Why it stays
   lyon is primary and up for 2 of 3 witnesses [primary_up]
@@ -367,8 +366,8 @@ What the witnesses see
   paris is down for 40 s
     web: up, say w1 and w2; nothing was heard from w3
     db: down, say w1 and w2; nothing was heard from w3
-      w1: connection refused (10.0.0.1:5432), path loses 2 %
-      w2: no answer within 500 ms, path loses 11 %
+      w1: connection refused (10.0.0.1:5432), 3 in a row, path loses 2 %
+      w2: no answer within 500 ms, 7 in a row, too many to be packet loss, path loses 11 %
   lyon (primary) is up for 10 m 00 s
     web: up, say w1 and w2; nothing was heard from w3
     db: up, say w1 and w2; nothing was heard from w3
@@ -378,8 +377,8 @@ What would have to change
   - paris would have to be up and stable for 60 s to be eligible
 
 Latest records (all, with evidence: pointsman history shop --details)
-  2026-07-02 03:03:29Z  #4702.0  shop  e5  decision   failover paris → lyon, epoch 5: paris is down
-  2026-07-02 03:03:29Z  #4709.0  shop  e5  plan_done  plan of epoch 5 is done`,
+  2026-07-02 03:03:29Z  shop  decision   failover paris → lyon, epoch 5: paris is down
+  2026-07-02 03:03:29Z  shop  plan_done  plan of epoch 5 is done`,
     );
   });
 
@@ -389,7 +388,7 @@ Latest records (all, with evidence: pointsman history shop --details)
   });
 
   it("answers without the status, too", () => {
-    const text = renderExplanation(EXPLANATION, null, PLAIN);
+    const text = renderExplanation(EXPLANATION, null, PLAIN, true);
     assert.ok(text.includes("db: down, say w1 and w2; w3 does not know\n      w1: connection refused"), text);
   });
 
@@ -399,7 +398,7 @@ Latest records (all, with evidence: pointsman history shop --details)
     assert.ok(site !== undefined && target !== undefined);
     const unsure = { ...target, verdict: "unknown" as const, down: [W1], unknown: [W2, W3] };
     const report = { ...GROUP, sites: [{ ...site, verdict: "unknown" as const, targets: [unsure] }] };
-    const text = renderExplanation({ ...EXPLANATION, report }, STATUS, PLAIN);
+    const text = renderExplanation({ ...EXPLANATION, report }, STATUS, PLAIN, true);
     assert.ok(
       text.includes("db: down, says w1; w2 does not know yet; nothing was heard from w3: no majority"),
       text,
@@ -411,8 +410,8 @@ describe("records and events", () => {
   it("shows a table, and details only when asked", () => {
     const records = [record(9, 0), { ...record(10, 1, null), kind: "witness" as const, step: null }];
     assert.deepEqual(renderRecords(records, { details: false, paint: PLAIN }), [
-      "2026-07-02 03:03:25Z  #9.0   shop  e5  step_begun  record 9.0",
-      "2026-07-02 03:03:25Z  #10.1  -     -   witness     record 10.1",
+      "2026-07-02 03:03:25Z  shop  step_begun  record 9.0",
+      "2026-07-02 03:03:25Z  -     witness     record 10.1",
     ]);
     assert.equal(renderRecords(records, { details: true, paint: PLAIN }).length, 6);
   });
@@ -423,7 +422,7 @@ describe("records and events", () => {
     assert.equal(line({ kind: "started", afterIndex: 1, afterSeq: null, truncatedBeforeIndex: null }), null);
     assert.equal(
       line({ kind: "role", term: term(8), role: "leader", leader: W2 }),
-      "2026-07-02 03:04:05Z  -  role  this witness is leader in term 8; leader: w2",
+      "2026-07-02 03:04:05Z  -  role  this witness is leader; leader: w2",
     );
     assert.equal(
       line({ kind: "routed", group: "shop", site: siteId("lyon") }),

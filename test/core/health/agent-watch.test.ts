@@ -101,7 +101,10 @@ test("an agent that is renewed and lets nothing in for longer than a lease is do
   holder.pass(4500, false);
   assert.match(holder.opinion, /^up/);
   holder.pass(1000, false);
-  assert.match(holder.opinion, /^down: agent a is reporting, but has let no traffic in for 5 s/);
+  assert.match(
+    holder.opinion,
+    /^down: agent a is reporting, but lets no traffic in although its site is primary/,
+  );
   holder.pass(500, true);
   assert.match(holder.opinion, /^up/);
 });

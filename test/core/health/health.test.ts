@@ -30,7 +30,8 @@ describe("fall and rise", () => {
     bench.feed(refused);
     assert.equal(bench.seen().opinion, "down");
     assert.deepEqual(bench.seen().evidence.kind, "definite");
-    assert.equal(bench.seen().evidence.text, "connection refused by 10.1.0.10:9000, 3 in a row");
+    assert.equal(bench.seen().evidence.text, "connection refused by 10.1.0.10:9000");
+    assert.equal(bench.seen().evidence.count, 3);
   });
 
   test("a success in between starts the count of failures again, silence does not", () => {
@@ -55,7 +56,7 @@ describe("fall and rise", () => {
     assert.equal(bench.seen().opinion, "up");
     bench.feed(failed);
     assert.equal(bench.seen().opinion, "unknown");
-    assert.match(bench.seen().evidence.text, /cannot probe: out of sockets \(EMFILE\), 3 in a row/);
+    assert.match(bench.seen().evidence.text, /cannot probe: out of sockets \(EMFILE\)$/);
     bench.feed(ok);
     assert.equal(bench.seen().opinion, "up");
   });
@@ -71,7 +72,7 @@ describe("fall and rise", () => {
     bench.feed(warning, warning);
     const { opinion, evidence } = bench.seen();
     assert.equal(opinion, "unknown");
-    assert.equal(evidence.text, "the check gave no opinion: check_db exit 1, WARNING: slow, 3 in a row");
+    assert.equal(evidence.text, "the check gave no opinion: check_db exit 1, WARNING: slow");
   });
 });
 
@@ -91,10 +92,7 @@ describe("silence", () => {
     assert.equal(opinion, "down");
     assert.equal(evidence.kind, "ambiguous");
     assert.ok((evidence.falseAlarm ?? 1) < 1e-6);
-    assert.match(
-      evidence.text,
-      /^no answer for 6\d\d ms: 7 unanswered probes in a row \(connect timed out\), a healthy target on this path \(no loss\) does that at most once in \de6$/,
-    );
+    assert.deepEqual([evidence.text, evidence.count], ["connect timed out", 7]);
   });
 
   test("a killed service is seen in fall delivered refusals, however many probes the line eats between", () => {
@@ -112,7 +110,7 @@ describe("silence", () => {
     bench.feed(...many(ok, 300), ...many(refused, 3), ...many(silence, 10));
     assert.equal(bench.seen().opinion, "down");
     assert.equal(bench.seen().evidence.kind, "definite");
-    assert.match(bench.seen().evidence.text, /connection refused .*; since then 10 unanswered probes/);
+    assert.match(bench.seen().evidence.text, /connection refused .*, then no answer$/);
   });
 
   test("a refusal after silence becomes the evidence, and fall silences are the least", () => {
@@ -149,7 +147,6 @@ describe("silence", () => {
     const bench = new Bench(one);
     bench.feed(...many(ok, 300), ...many(silence, 10), ok);
     assert.equal(bench.seen().opinion, "down");
-    assert.match(bench.seen().evidence.text, /since then 1 of the 2 successes needed to mark it up/);
     bench.feed(ok);
     assert.equal(bench.seen().opinion, "up");
   });

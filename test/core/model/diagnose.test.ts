@@ -1,8 +1,8 @@
-/** The order and remedies of a group's conditions, and that all surfaces agree on them. */
+/** The order of a group's conditions, and that all surfaces agree on them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupReport } from "../../../src/core/model/admin.js";
-import { findCondition, isAlarm } from "../../../src/core/model/status/condition.js";
+import { isAlarm } from "../../../src/core/model/status/condition.js";
 import { diagnose, hasProblem } from "../../../src/core/model/status/diagnose.js";
 import { ensureFiltered } from "../../../src/core/model/status/status-filter.js";
 import { cluster } from "../../cli/simulated-cluster.js";
@@ -13,7 +13,7 @@ const alarmsOf = (report: GroupReport): string[] =>
     .filter(isAlarm)
     .map(({ severity, code }) => `${severity} ${code}`);
 
-test("conditions come worst first, each with its remedy", async (context) => {
+test("conditions come worst first", async (context) => {
   const { world, command, report } = await cluster(context, SMALL);
   assert.deepEqual(diagnose(report()), []);
   await command("hold shop --reason repair");
@@ -24,23 +24,7 @@ test("conditions come worst first, each with its remedy", async (context) => {
     [...new Set(conditions.map(({ severity }) => severity))],
     ["critical", "warning", "notice", "info"],
   );
-  assert.deepEqual(
-    conditions.filter(isAlarm).map(({ code, remedy }) => [code, remedy]),
-    [
-      ["primary_down", "pointsman explain shop"],
-      ["on_hold", "pointsman resume shop"],
-    ],
-  );
-});
-
-test("the remedy for a proposal is a command that ends it", async (context) => {
-  const { world, command, report } = await cluster(context, { ...SMALL, approve: true });
-  world.outside.set("shop/a/web", "refused");
-  world.run(4000);
-  const waiting = () => findCondition(diagnose(report()), "awaits_approval");
-  const { remedy } = waiting() ?? assert.fail("no proposal");
-  assert.equal((await command(remedy.replace("pointsman ", ""))).exit, 0);
-  assert.equal(waiting(), undefined);
+  assert.deepEqual(alarmsOf(report()), ["critical primary_down", "warning on_hold", "warning not_moving"]);
 });
 
 for (const isObserved of [false, true])

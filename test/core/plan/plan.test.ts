@@ -449,7 +449,7 @@ test("how a plan ends when a step fails for good", () => {
       hold: /nothing was overwritten/,
     },
     { kind: "initial", step: "promote", ends: "failed" },
-    { kind: "initial", step: "promote", change: wait, ends: "failed", hold: /initial to b/ },
+    { kind: "initial", step: "promote", change: wait, ends: "failed", hold: /first switch to b/ },
   ];
   for (const { kind, step, outcome = FAILED, change, ends, hold } of cases) {
     const what = `${kind} at ${step}, ${outcome.code}`;

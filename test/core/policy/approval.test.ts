@@ -32,10 +32,7 @@ test("a dead primary is proposed for a failover once, with its evidence, and not
   const { ticket, proposal, lastEpoch } = log.group;
   assert.deepEqual([ticket.status, ticket.site, lastEpoch], ["held", A, 1]);
   assert.deepEqual([proposal?.plan, proposal?.from, proposal?.to], ["failover", A, B]);
-  assert.match(
-    proposals(log).join("\n"),
-    /^failover of shop to b waits for approval: site a is primary and down/,
-  );
+  assert.match(proposals(log).join("\n"), /^failover of shop to b waits for approval: site a is down/);
   assert.equal(kinds(log).at(-1), "proposal", "said once: no note beside it");
   assert.equal(standing.code, "awaits_approval");
   assert.match(
@@ -127,7 +124,7 @@ test("a hold, a switchover by hand and another document end a proposal; the docu
   held.log.must({ kind: "hold", group: "shop", by: "ann", reason: "works" });
   assert.equal(held.log.group.proposal, null);
   rest(held);
-  assert.match(held.standing.message, /without the hold: failover to b/);
+  assert.match(held.standing.message, /the hold prevents a failover to b/);
   held.log.must({ kind: "resume", group: "shop", by: "ann" });
   assert.equal(held.log.group.mode, "approve", "a resume gives back the document's mode");
 

@@ -263,7 +263,7 @@ const CASES: readonly Case[] = [
     seen: ALL_UP,
     partner: { state: held, seen: A_DOWN },
     expect: "failover a b",
-    says: /web of db is seen down.*db, shop move together/,
+    says: /no answer from web of db.*db, shop move together/,
   },
   {
     name: "a site that a partner cannot use is passed over",
@@ -553,14 +553,14 @@ const CASES: readonly Case[] = [
     state: fresh,
     seen: ["down", "up", "up"],
     expect: "initial - b",
-    says: /site a is down \(web is seen down by w-a, w-b\)/,
+    says: /site a is down \(no answer from web\)/,
   },
   {
     name: "first grant waits for stability",
     state: fresh,
     seen: [["up", 9_999], "up", "up"],
     expect: "initial_waits",
-    says: /site a, which has been up for 9.9 s, and must be for 10 s/,
+    says: /site a, which has been up for 9.9 s, and counts as stable after 10 s/,
   },
   {
     name: "first grant comes with stability, to the millisecond",
@@ -607,7 +607,7 @@ const CASES: readonly Case[] = [
     seen: ["down", "up", "up"],
     checks: ["up", "down", "up"],
     expect: "failover a c",
-    says: /site b fails its checks for promotion \(lag is seen down by w-a, w-b\); site c is up/,
+    says: /site b fails its checks for promotion \(lag is seen down by w-a, w-b\)$/,
   },
   {
     name: "no failover to a site whose check for promotion no majority has seen pass",
@@ -652,7 +652,7 @@ const CASES: readonly Case[] = [
     group: automatic,
     seen: [["up", 29_999], "up", "up"],
     expect: "failback_waits",
-    says: /site a has been up for 29.9 s, and must be for 30 s/,
+    says: /site a has been up for 29.9 s, and counts as stable after 30 s/,
   },
   {
     name: "automatic failback happens when it is due",
@@ -741,7 +741,7 @@ const CASES: readonly Case[] = [
     state: held,
     seen: ["down", "up", "up"],
     expect: "failover a b",
-    says: /site a is primary and down \(web is seen down by w-a, w-b\); site b is up and stable/,
+    says: /^failover to b: site a is down \(no answer from web\)$/,
   },
   {
     name: "failover passes over a site that is not stable",
@@ -767,7 +767,7 @@ const CASES: readonly Case[] = [
     state: held,
     seen: ["down", "unknown", ["up", 1]],
     expect: "no_candidate",
-    says: /site b is neither up nor down.*site c has been up for 1 ms/,
+    says: /site b is not known to be up or down.*site c has been up for 1 ms/,
   },
   {
     name: "no failover when all look down",
@@ -812,14 +812,14 @@ const CASES: readonly Case[] = [
     state: onHold,
     seen: ["up", "up", "up"],
     expect: "hold",
-    says: /on hold \(ann: works\)/,
+    says: /^on hold; site a is primary and up$/,
   },
   {
     name: "a hold that holds a failover back says so",
     state: onHold,
     seen: ["down", "up", "up"],
     expect: "hold_blocks",
-    says: /without the hold: failover to b/,
+    says: /^the hold prevents a failover to b: site a is down/,
   },
   {
     name: "a hold over something wrong says so",
@@ -839,14 +839,14 @@ const CASES: readonly Case[] = [
     state: deciding("failover").group,
     seen: ["down", "down", "up"],
     expect: "plan_running",
-    says: /to b \(epoch 2\) is under way: step precheck is next/,
+    says: /to b is under way: step precheck is next/,
   },
   {
     name: "an owed rollback comes first, from nobody when the ticket was not granted",
     state: owing(false),
     seen: ["up", "up", "up"],
     expect: "rollback - a",
-    says: /switchover to b \(epoch 2\) failed: drain broke/,
+    says: /switchover to b failed: drain broke/,
   },
   {
     name: "an owed rollback takes the ticket back",
@@ -886,7 +886,7 @@ const CASES: readonly Case[] = [
     state: failed(true),
     seen: ["down", "up", "up"],
     expect: "failover b c",
-    says: /the failover to b \(epoch 2\) failed/,
+    says: /the failover to b failed/,
   },
   {
     name: "after a failed failover the hold-down is not waited for",
@@ -950,7 +950,7 @@ const CASES: readonly Case[] = [
     state: { ...held, mode: "approve" },
     seen: ["down", "up", "up"],
     expect: "awaits_approval",
-    says: /failover to b is about to be proposed: site a is primary and down/,
+    says: /failover to b is about to be proposed: site a is down/,
   },
   {
     name: "a site that served before its group had agents is not moved away from until they run",
@@ -1026,7 +1026,10 @@ for (const each of CASES) {
     const input = inputOf(each);
     const decision = decide(input);
     const { withheld, ...shown } = policyStatus(input);
-    assert.equal(withheld !== undefined, shown.code === "would_fail_over");
+    assert.equal(
+      withheld !== undefined,
+      shown.code === "would_fail_over" || shown.message.startsWith("the hold prevents a failover"),
+    );
     const got =
       decision.kind === "switch"
         ? `${decision.plan} ${decision.from ?? "-"} ${decision.to}`
@@ -1087,7 +1090,7 @@ test("evidence names every target, since when, and each witness that sees it dow
       "shop/a/web: w-a sees it down: connection refused",
       "shop/a/web: w-b sees it down: connection refused",
       "shop/b/web: up for 40 s; up: w-a, w-b; unknown or silent: w-c",
-      "shop/c/web: neither up nor down for a majority; up: w-a; unknown or silent: w-b, w-c",
+      "shop/c/web: not known to be up or down; up: w-a; unknown or silent: w-b, w-c",
     ],
   );
 });
@@ -1124,9 +1127,9 @@ test("explain says what would have to change", () => {
     state: { ...switched, mode: "hold", holdReason: "ann" },
     seen: ["down", "unknown", ["up", 1]],
   });
-  assert.match(stuck, /a person has to resume the group: on hold \(ann\)/);
+  assert.match(stuck, /a person has to end the hold: `pointsman resume shop`/);
   assert.match(stuck, /the hold-down has to end, in 48 s/);
-  assert.match(stuck, /another site has to be ready: site b is neither up nor down/);
+  assert.match(stuck, /another site has to be ready: site b is not known to be up or down/);
   assert.match(stuck, /another site has to be ready: site c has been up for 1 ms/);
   assert.match(lines({ state: held, seen: ["down", "down", "down"] }), /a majority has to see some site up/);
   assert.match(

@@ -171,10 +171,10 @@ test("a document that would strand something is refused with the remedy", () => 
     /leaves out witness w-a, which votes/,
   );
   refuses(log, configure(next({}, [group(), group()])), /shop stands twice/);
-  refuses(log, configure(next({}, [without("a")])), /site a has the ticket of shop: switch over/);
+  refuses(log, configure(next({}, [without("a")])), /site a is the primary of shop: switch over/);
   log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B }));
   refuses(log, configure(next({}, [without("b")])), /site b of shop is in a plan under way/);
-  refuses(log, configure(next({}, [])), /has a plan under way \(epoch 2\)/);
+  refuses(log, configure(next({}, [])), /has a plan under way/);
   assert.equal(configureRefusal(log.state, next({}, [without("c")])), null);
   log.must({ kind: "close", group: "shop", epoch: epoch(2), status: "rolled_back", reason: "x", hold: null });
   refuses(log, configure(next({}, [])), /has a plan under way/);
@@ -187,7 +187,11 @@ test("a group whose ticket was on its way when it was removed does not come back
   log.must({ kind: "close", group: "shop", epoch: epoch(2), status: "failed", reason: "x", hold: null });
   log.must({ kind: "configure", config: config([group({ id: "other" })], { version: 2 }), hash: "h2" });
   const agents = group({ fence: { kind: "agent", drainMs: null, promoteMs: null } });
-  refuses(log, { kind: "configure", config: config([agents], { version: 3 }), hash: "h3" }, /is on its way/);
+  refuses(
+    log,
+    { kind: "configure", config: config([agents], { version: 3 }), hash: "h3" },
+    /is changing its primary/,
+  );
   log.must({ kind: "configure", config: config([group()], { version: 3 }), hash: "h3" });
 });
 
@@ -262,13 +266,13 @@ test("a witness that falls silent, abstains or is heard again is reported once, 
     observations: [],
   });
   const messages = (command: Command) => log.must(command, 10).records.map(({ message }) => message);
-  assert.deepEqual(messages(observe(false)), ["witness w-a is heard again"]);
+  assert.deepEqual(messages(observe(false)), ["witness w-a is reporting"]);
   const since = log.nowMs;
   assert.deepEqual(messages(observe(false)), []);
   assert.equal(log.state.witnesses["w-a"]?.sinceMs, since);
-  assert.match(messages(observe(true))[0] ?? "", /abstains after a stall of its own/);
-  assert.match(messages(observe(false))[0] ?? "", /judges again/);
-  assert.match(messages({ kind: "stale", witness: W[0] })[0] ?? "", /not heard of/);
+  assert.match(messages(observe(true))[0] ?? "", /was paused/);
+  assert.match(messages(observe(false))[0] ?? "", /counts again/);
+  assert.match(messages({ kind: "stale", witness: W[0] })[0] ?? "", /is silent/);
   assert.equal(log.state.witnesses["w-a"]?.sinceMs, log.nowMs);
   refuses(log, { kind: "stale", witness: W[0] }, /stale already/);
 });
@@ -314,7 +318,7 @@ test("a decision revokes the ticket in the same entry, and the first one leaves 
   refuses(log, decideCommand({ epoch: epoch(2), to: B, from: null }), /taken from a, not nobody/);
   const [record] = log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B })).records;
   assert.deepEqual(log.group.ticket, { status: "revoked", site: A, epoch: 1, grantedAtMs });
-  assert.equal(record?.message, "failover of shop from a to b, epoch 2, by policy: because");
+  assert.equal(record?.message, "failover of shop from a to b, by policy: because");
   assert.deepEqual(record?.detail, ["a line"]);
   assert.equal(log.plan.index, log.state.appliedIndex);
 });

@@ -231,7 +231,10 @@ test("no agent is added to a site that is being left: its host might serve on, a
   log.must(failover);
   const sites = group(FENCED).sites.map((each) => ({ ...each, agents: [each.site, `${each.site}-2`] }));
   const next = { ...document, version: 2, groups: [group({ ...FENCED, sites })] };
-  assert.match(log.push({ kind: "configure", config: next, hash: "2" }).reason ?? "", /is on its way/);
+  assert.match(
+    log.push({ kind: "configure", config: next, hash: "2" }).reason ?? "",
+    /is changing its primary/,
+  );
 });
 
 test("agents that were taken away and come back have to show their gates again: the site served without meanwhile", () => {
@@ -254,7 +257,7 @@ test("agents do not begin while the ticket is on its way", () => {
   const log = started(document);
   const next = { ...document, version: 2, groups: [group(FENCED)] };
   log.must(decideCommand({ steps: ["precheck", "route"] }));
-  assert.match(log.push({ kind: "configure", config: next, hash: "2" }).reason, /on its way/);
+  assert.match(log.push({ kind: "configure", config: next, hash: "2" }).reason, /is changing its primary/);
 });
 
 test("a ticket that goes back to its site under a document without agents stays a lease", () => {
@@ -300,7 +303,7 @@ test("a removed group does not come back without the site that has its ticket", 
   });
   log.must(versions(2, [group({ ...FENCED, id: "mail" })]));
   const without = group().sites.filter(({ site }) => site !== A);
-  assert.match(log.push(versions(3, [group({ ...FENCED, sites: without })])).reason, /site a has the ticket/);
+  assert.match(log.push(versions(3, [group({ ...FENCED, sites: without })])).reason, /site a is the primary/);
   log.must(versions(3, [group(FENCED)]));
 });
 

@@ -82,7 +82,7 @@ test("a failover counts from the first witness that saw the failure, and the lan
     W.slice(0, 2).map((witness) => [witness, "a", "web", "down", "connection refused by 10.1.0.10:80"]),
   );
   assert.deepEqual(lane(view, "a"), ["unknown", "up", "down"]);
-  assert.deepEqual(lane(view, "primary"), ["none", "a, epoch 1", "none", "b, epoch 2"]);
+  assert.deepEqual(lane(view, "primary"), ["none", "a", "none", "b"]);
   assert.equal(view.move?.isComplete, true);
   assert.doesNotMatch(view.answer.text, /without service/);
 });
@@ -93,7 +93,7 @@ test("the end of a move is estimated only until a step takes longer than usual",
   log.must({ kind: "begin", key, leader: LEADER });
   assert.match(viewOf(log).move?.timing ?? "", /usually it ends in about/);
   log.nowMs += 2000;
-  assert.equal(viewOf(log).move?.timing, "6.0 s since the first failure");
+  assert.equal(viewOf(log).move?.timing, "6.0 s since the first recorded failure");
 });
 
 test("witnesses that fall silent leave a site unknown until they are heard again", () => {
@@ -122,7 +122,7 @@ test("a step that is tried again keeps showing why it failed", () => {
   log.must({ kind: "begin", key: { ...key, attempt: 2 }, leader: log.leader });
   const { answer, output, advice } = viewOf(log);
   assert.equal(answer.headline, "shop is being moved from a to b, but precheck keeps failing");
-  assert.match(answer.text, /After 1 attempt: precheck failed \[exit_1\]: broke\.$/);
+  assert.match(answer.text, /After 1 attempt: broke \[exit_1\]\.$/);
   assert.deepEqual(output, ["disk full"]);
   assert.notEqual(advice, null);
 });

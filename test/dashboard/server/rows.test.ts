@@ -1,4 +1,5 @@
 /** A group at rest is not evaluated in every round, and its row is still that of the present state. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
@@ -7,6 +8,7 @@ import type { Opinion } from "../../../src/core/model/observation.js";
 import { reportOf } from "../../../src/core/witness/status/report.js";
 import { groupFacts } from "../../../src/dashboard/server/group-facts.js";
 import { REFRESH_MS, Rows } from "../../../src/dashboard/server/rows.js";
+import { surroundingsIn } from "../../../src/dashboard/server/surroundings.js";
 import { A, B, config, decideCommand, group, runToEnd, seen, started, W } from "../../core/model/fixture.js";
 
 /** Site a is primary and up, and both standbys are down. */
@@ -35,7 +37,13 @@ function scene() {
   /** Checks the facts against new ones; says whether the group was evaluated. */
   const round = (): boolean => {
     const before = judged;
-    assert.deepEqual(rows.all(log.nowMs), [groupFacts(reported(), log.state.history, log.nowMs)]);
+    // How long a check has been down is only refreshed once in a period.
+    const undated = (facts: unknown): unknown =>
+      JSON.parse(JSON.stringify(facts).replace(/DOWN for [^:]+/g, "DOWN"));
+    assert.deepEqual(
+      undated(rows.all(log.nowMs)),
+      undated([groupFacts(reported(), log.state.history, surroundingsIn(log.state, log.nowMs))]),
+    );
     return judged > before;
   };
   return { log, observe, round };

@@ -1,4 +1,5 @@
 /** What the dashboard shows of a group with agents while it is set up, and afterwards. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
@@ -24,6 +25,7 @@ import {
   started,
   W,
 } from "../../core/model/fixture.js";
+import { alone } from "../../text/problem-lines.js";
 
 const AGENTS = { fence: { kind: "agent", drainMs: null, promoteMs: null } } as const;
 const OTHER = group({ id: "other" });
@@ -146,8 +148,8 @@ test("each problem of a group is a sentence on a line of its own", () => {
     obstacles: found("no majority would be left: add a witness"),
     warnings: found("the key is refused; see `pointsman check`"),
   } as const;
-  assert.deepEqual(groupFacts({ ...report, readiness }, [], log.nowMs).detail.split("\n"), [
-    "No majority would be left: add a witness.",
-    "The key is refused; see `pointsman check`.",
+  assert.deepEqual(groupFacts({ ...report, readiness }, [], alone(log.nowMs)).detail.split("\n"), [
+    "NOT READY: no majority would be left: add a witness [no_majority].",
+    "Warning: the key is refused; see `pointsman check` [no_majority].",
   ]);
 });

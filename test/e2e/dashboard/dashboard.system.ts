@@ -430,7 +430,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
   test("says why a group failed over once its old site is back, and puts the present before several moves", async () => {
     await open("/groups/shop");
     await headline(/^shop failed over to b.*ready to fail over again$/);
-    await page.locator(".answer p", { hasText: /Reason: site a is primary and down \(api/ }).waitFor();
+    await page.locator(".answer p", { hasText: /Reason: site a is down \(api/ }).waitFor();
     await open("/");
     await headline(/^Nothing is wrong\. All 3 groups are served\.$/);
     await page.locator(".answer p", { hasText: /shop.* failed over to b/ }).waitFor();
@@ -514,7 +514,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await tabTo("Move shop to a");
     await page.keyboard.press("Enter");
     await headline("shop moved to a");
-    assert.equal((await cluster.settled(SEEN, "a")).plan?.reason, "back (asked for by token operator)");
+    assert.equal((await cluster.settled(SEEN, "a")).plan?.reason, "back");
   });
 
   test("does nothing when the group has moved while the dialog was open", async () => {

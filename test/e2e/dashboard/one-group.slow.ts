@@ -52,7 +52,7 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   await headline(/^shop is NOT SERVED\. No leader/);
   assert.doesNotMatch(String(await page.textContent("main")), /Could it fail over now|up for/);
   const { stdout } = await command(["status", "--address", cluster.place("w-a").admin]);
-  assert.match(stdout, /^shop is NOT SERVED.*NO LEADER.*sudo pointsman takeover --to a.*b +was up +DOWN/s);
+  assert.match(stdout, /^shop is NOT SERVED.*NO LEADER.*sudo pointsman takeover --to a.*b DOWN/s);
 
   await cluster.kill("w-a");
   await headline(/^At [\d:]+: shop is NOT SERVED\. No leader/);

@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import { type TestContext, test } from "node:test";
-import { countCaveat } from "../../../src/core/model/status/legacy-text.js";
 import type { BalancerAnswer, BalancerOrder, Server } from "../../../src/kinds/balancers/contract.js";
 import type { NginxConfig } from "../../../src/kinds/balancers/nginx/driver.js";
 import { scratchDirectory } from "../../support/directories.js";
@@ -137,7 +136,7 @@ for (const [name, { isExact, ...options }] of Object.entries(DRAINS))
     await until("the clients are counted", async () => {
       const { sessions, message } = await order("drain", "g0");
       assert.deepEqual(
-        [sessions, /cannot tell.*CAP_SYS_PTRACE/.test(countCaveat(message))],
+        [sessions, /cannot tell.*CAP_SYS_PTRACE/.test(message)],
         isExact ? [2, false] : [4, true],
       );
       return true;

@@ -79,8 +79,8 @@ paired("what only the old primary has is counted and readable before it is remov
     await a.sql("FLUSH BINARY LOGS");
     await a.insert(6);
   });
-  const { id, transactions, keptIn } = await a.waitsForConsent(b);
-  assert.equal(transactions, 12);
+  const { id, transactions, keptIn, tables } = await a.waitsForConsent(b);
+  assert.deepEqual([transactions, tables], [12, "12 rows in shop.numbers"]);
   await a.kill();
   await a.refuses(rejoinJob(b, "another"), /--discard/);
   assert.match(await a.join(b, id), a.isMysql ? /after a copy$/ : /after a flashback$/);

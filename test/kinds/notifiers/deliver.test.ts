@@ -156,6 +156,7 @@ test("a webhook and a command get the same JSON", async (t) => {
     ...{ id: ID, cluster: "prod", receiver: "ops", severity: "critical", title: TITLE },
     ...{ text: `${TITLE}\n${LINE}`, time, witness: "w-a", attempt: 2, test: false, omitted: {} },
     events: [{ ...event, severity: "critical", firstTime: time, time }],
+    causes: [],
   };
   assert.deepEqual(posts, [{ path: "/in", authorization: "Bearer bearer-of-news", id: ID, body }]);
   const [variables, json = ""] = readFileSync(file, "utf8").split("\n");

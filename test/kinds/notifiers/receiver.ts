@@ -1,4 +1,5 @@
 /** A receiver on loopback, fed by the real state machine and the real drivers, in the log's own time. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -8,6 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { readNotify } from "../../../src/config/notify.js";
+import { refuse } from "../../../src/core/model/admin.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { LOG_VERSION } from "../../../src/core/model/log/log-version.js";
 import { claimableAtMs, type ReceiverConfig } from "../../../src/core/model/notify.js";
@@ -85,14 +87,17 @@ export async function sceneOf<Body>(
       const message = log.state.notifications?.outboxes[0]?.message;
       if (message == null) continue;
       const key = { receiver: "ops", index: message.index, attempt: message.attempts };
-      const result = await sender.send({
-        kind: "notify",
-        key,
-        cluster: "prod",
-        receiver,
-        message,
-        notices: message.notices,
-      });
+      const result = await sender.send(
+        {
+          kind: "notify",
+          key,
+          cluster: "prod",
+          receiver,
+          message,
+          notices: message.notices,
+        },
+        () => refuse("not_ready", "no status"),
+      );
       log.must({ kind: "notify_result", ...result }, 0);
     }
     log.nowMs = untilMs;

@@ -31,7 +31,10 @@ test("an outage is the subject and the first line, whatever else has happened", 
   const outage = notice("not_served", { takeover: true, text: "stopped: run `pointsman resume db`" });
   const ended = notice("not_served", { subject: "shop", ...OVER });
   assert.equal(subjectOf(...others, ended, outage), "db is NOT SERVED");
-  assert.equal(bodyOf(...others, ended, outage)[0], "T: stopped: run `pointsman resume db`");
+  assert.equal(
+    bodyOf(...others, ended, outage)[0],
+    "T: stopped: run `pointsman resume db`. See: pointsman explain db",
+  );
   assert.equal(subjectOf(...others, ended), "earlier, shop was NOT SERVED");
   assert.equal(
     titleOf("prod", { notices: others, omitted: { not_served: 1 } }),

@@ -226,7 +226,7 @@ export const DECISIONS: readonly Mutant[] = [
     what: "a site may become primary the moment it is seen up",
     from: OWN,
     breaks: "S5 Stability",
-    edits: [policy("candidates", "return forMs < upForMs ?", "return forMs < 0 ?")],
+    edits: [policy("candidates", "return forMs < upForMs", "return forMs < 0")],
   },
   {
     id: "P24",

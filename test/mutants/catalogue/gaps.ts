@@ -113,6 +113,18 @@ export const GAPS: readonly Mutant[] = [
     "GP15",
     "a leader that was paused cannot date the failure",
     "a leader that was paused",
-    witness("switching/outage-meter", "isFailing || isOverdue", "isFailing"),
+    witness("switching/outage-meter", "=> isFailing || isOverdue", "=> isFailing"),
+  ),
+  wrongFigure(
+    "GP16",
+    "the leader does not ask the followers when a failure began",
+    "the followers date a failure",
+    witness("switching/outage-meter", "starts.length === 0", "true"),
+  ),
+  wrongFigure(
+    "GP17",
+    "a drain hook that stops the service counts for nothing",
+    "from when it stops the service",
+    witness("switching/outage-meter", "Math.max(start.actsAtMonoMs, atMonoMs)", "actsAtMonoMs"),
   ),
 ];

@@ -326,10 +326,7 @@ describe("the announce step", () => {
     assert.equal(heard.length, 1, "nobody hears of it again because another receiver is down");
     const [call] = heard;
     assert.equal(call?.key, "shop:7:announce");
-    assert.match(
-      call?.body.text ?? "",
-      /^group shop moved from a to b \(failover, epoch 7\).* \(cluster acme\)$/s,
-    );
+    assert.match(call?.body.text ?? "", /^group shop moved from a to b \(failover\).* \(cluster acme\)$/s);
     assert.match(call?.body.text ?? "", /; an unknown amount of data may be lost \(cluster acme\)$/);
     assert.deepEqual(
       call?.body.steps.map(({ step, status }) => `${step} ${status}`),

@@ -245,7 +245,8 @@ export class Database {
     const facts = reportedFacts(this.#facts);
     const { unwritable } = this.#writes;
     const { resumedWithout } = this.#check;
-    const verified = this.#verified;
+    // A drain ends the writes that the test write has shown.
+    const verified = this.#step.isDrainOf(this.#verified?.epoch ?? 0) ? null : this.#verified;
     const [reading, request] = [this.reading(monoMs), this.#synced.request];
     const [rejoinFailure, stopFailure] = [this.#jobs.failureOf("rejoin"), this.#jobs.failureOf("stop")];
     const [behind, source] = [this.#check.behind, this.#data?.source];

@@ -12,6 +12,12 @@ export class PlanStep {
     return key?.epoch === epoch && key.step === step && key.attempt === attempt;
   }
 
+  /** Whether the latest attempt drains what was served under that epoch. */
+  isDrainOf(epoch: number): boolean {
+    const key = this.#attempt?.key;
+    return key?.step === "drain" && key.epoch > epoch;
+  }
+
   begin(key: StepKey): void {
     this.#attempt = { key, outcome: null };
   }

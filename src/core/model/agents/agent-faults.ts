@@ -34,7 +34,7 @@ export interface AgentHosts {
 
 export const MACHINE_IDS_MAX = 16;
 
-/** What accepting a new machine leaves to do. Also stored in the history, so its wording is state. */
+/** What accepting a new machine leaves to do. */
 export const NEW_ADDRESS_TEXT =
   "If its address has changed, also update the site's checks, `hosts` in every agent's file, its own `listen`, and the databases' access rules, or replication stops and the site counts as down";
 

@@ -93,7 +93,14 @@ export interface AgentGroupReport {
   readonly looks?: number;
   /** Absent: it fences no ports, or is of 0.5.0. */
   readonly ports?: ReportedPorts;
+  /** The systemd unit that `trouble` is about. */
+  readonly unit?: string;
+  /** Another program moves its addresses, so an open gate does not show that clients arrive. */
+  readonly isIndirect?: boolean;
 }
+
+/** The value of `found` for a host that has only the group's services. It is part of the protocol. */
+export const SERVICES_FOUND = "runs the group's services";
 
 /** A group's `ports` in an agent's file, as written there. No witness reads it: it is for the hosts that join later. */
 export interface ReportedPorts {

@@ -28,6 +28,8 @@ export interface PromiseStatus {
 /** An agent's recent report on one group, sent directly to this witness and so known without a leader too. */
 export interface AgentFailsafe {
   readonly agent: string;
+  /** As in its report. */
+  readonly unit?: string;
   readonly isServing: boolean;
   /** Its gate blocks the traffic. An agent that neither serves nor blocks lets traffic pass without a lease. */
   readonly isShut?: true;

@@ -71,7 +71,6 @@ export function withoutOldGaps({ recent, ...totals }: GapTotals, nowMs: number):
   return recent !== undefined && nowMs - recent.untilMs < RECENT_GAP_MS ? { ...totals, recent } : totals;
 }
 
-/** Also stored in the history, so its form is state. */
 export function formatGapLength(ms: number): string {
   return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`;
 }

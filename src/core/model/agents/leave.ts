@@ -22,6 +22,8 @@ export const LEAVE_ROLES = ["primary", "standby", "observed"] as const;
 export type LeaveRole = (typeof LEAVE_ROLES)[number];
 
 export interface Leave {
+  /** Who asked for it. Absent below log version 16. */
+  readonly by?: string;
   /** The site that keeps serving; null: the group has no primary. */
   readonly site: SiteId | null;
   /** The agents that leave first. Without a primary, all of them. */

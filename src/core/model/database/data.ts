@@ -84,6 +84,8 @@ export interface DataFacts {
   readonly member?: (typeof MEMBER_STATES)[number];
   /** Why this kind of database cannot keep `loss: none`; absent if it can. */
   readonly whyAsynchronous?: string;
+  /** With `whyAsynchronous`: each write is still on its own disk before it is acknowledged. */
+  readonly isDurable?: boolean;
   /** The database is not writable now, but would be if somebody started it, or its site elected it. */
   readonly startsWritable?: boolean;
   /** Primary: the sites that stream from it. Absent: none. */
@@ -182,6 +184,8 @@ export interface Diverged {
   readonly keptIn: string;
   /** Nothing is discarded until an operator agrees. */
   readonly isWaiting: boolean;
+  /** Such as "3 rows in blog.wp_comments". Absent: not known. */
+  readonly tables?: string;
 }
 
 /** The source's latest reading. Agents and witnesses pass it on, so that it outlives the source (last-reading.ts). */

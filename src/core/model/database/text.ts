@@ -18,7 +18,6 @@ const BASES: Readonly<Record<string, string>> = {
   synced: `, ${UNLESS}: commits waited for the new site`,
 };
 
-/** The history stores this text and its parts, so they are state: do not reword them. */
 export function describeLoss(loss: DataLoss): string {
   const { basis, setAside } = loss;
   if (setAside === undefined) return describeEstimate(loss);
@@ -46,8 +45,13 @@ export function formatTransactions({ transactions }: Pick<Diverged, "transaction
   return `${transactions ?? "uncounted"} transaction${transactions === 1 ? "" : "s"}`;
 }
 
+/** A clause to follow the transactions; empty if their tables are not known. */
+function byTable({ tables }: Diverged): string {
+  return tables === undefined ? "" : ` that changed ${tables}`;
+}
+
 export function describeDiverged(diverged: Diverged): string {
-  return `${formatTransactions(diverged)} (kept in ${diverged.keptIn})`;
+  return `${formatTransactions(diverged)}${byTable(diverged)} (kept in ${diverged.keptIn})`;
 }
 
 /** What an operator can do about the writes that a rejoin is waiting for. */

@@ -17,7 +17,7 @@ import type { Evidence, Observation } from "../observation.js";
 import type { SessionKey, StepKey, StepOutcome } from "../state.js";
 import { PLAN_CAUSES } from "../state.js";
 import { SERVICE_PARTS } from "../status/clients.js";
-import type { MoveOutage } from "../status/move-outage.js";
+import type { MoveOutage, Wait } from "../status/move-outage.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "../status/readiness.js";
 import { STEP_ORDER } from "../step.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
@@ -73,6 +73,7 @@ const preflight = shape<Preflight>({
       stops: oneOf(FAULT_SCOPES),
       stopsPlannedMove: optional(flag),
       isMisdirected: since(13, optional(flag)),
+      target: since(16, optional(text)),
       code: text,
       message: text,
     }),
@@ -87,7 +88,12 @@ export const failsafeMembers = list(
 );
 
 export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
-export const moveOutage = shape<MoveOutage>({ upToMs: count, cacheMs: optional(count) });
+export const moveOutage = shape<MoveOutage>({
+  upToMs: count,
+  cacheMs: optional(count),
+  ttlMs: since(16, optional(count)),
+  waits: since(16, optional(list(shape<Wait>({ on: text, ms: count })))),
+});
 export const branches = list(shape<Branch>({ id: text, length: count, fingerprint: optional(text) }));
 
 const decide = {
@@ -213,7 +219,13 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     group: text,
     site: text,
     diverged: optional(
-      shape<Diverged>({ id: text, transactions: orNull(count), keptIn: text, isWaiting: flag }),
+      shape<Diverged>({
+        id: text,
+        transactions: orNull(count),
+        keptIn: text,
+        isWaiting: flag,
+        tables: since(16, optional(text)),
+      }),
     ),
     isIntact: since(15, optional(flag)),
   },

@@ -65,7 +65,7 @@ export function blamedPart({ part, database }: NotServed): ServicePart | undefin
   return database === undefined ? part : "database";
 }
 
-/** Says which part fails. Also stored in the history, so its wording is state. */
+/** Says which part fails. */
 export function outageText(
   { text, database }: Pick<NotServed, "text" | "database">,
   isSourceless: boolean,
@@ -75,7 +75,6 @@ export function outageText(
   return `the primary database at ${database} takes no writes (${text})`;
 }
 
-/** Also stored in the history, so its wording is state. */
 export function failureText(witnesses: readonly WitnessId[], answer: string): string {
   return `the client check fails at ${witnesses.join(", ")} (${answer})`;
 }

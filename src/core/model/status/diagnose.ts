@@ -1,8 +1,6 @@
 /**
- * Decides what is wrong with a group, and how bad it is. `status`, `--check`, `--problems`, the dashboard and pagers'
- * incidents all select from this one list of conditions, and only add their wording.
- *
- * A condition that merely follows from another one is lowered to a notice, so that monitoring reports each cause once.
+ * Finds what is wrong with a group, and how bad it is. `--problems` and pagers' incidents select from these conditions,
+ * and text/problems adds their causes and their wording.
  */
 import type { GroupReport } from "../admin.js";
 import { isCriticalFault } from "../agents/agent-faults.js";
@@ -32,30 +30,33 @@ export const BLOCKED: ReadonlySet<string | null> = new Set([
   PRIMARY_SILENT,
 ]);
 
-const NOTICE = { severity: "notice" } as const;
+/** The obstacles that only say what another condition does. */
+const REPEATS = ["hold", "observing", "plan_running", "no_primary", "primary_down", PRIMARY_UNKNOWN];
 
 /** The group's conditions, worst first. `nowMs`: cluster time; without it, no switch counts as stuck. */
 export function diagnose(report: GroupReport, nowMs: number | null = null): Condition[] {
-  const found = new Conditions(report.group.id);
+  const found = new Conditions();
+  const { group, readiness, standing } = report;
   // The agents and checks of a leaving group go away by design.
-  if (report.group.leave !== undefined) {
-    found.add("policy_note", report.standing, { remedy: `pointsman leave ${report.group.id}` });
+  if (group.leave !== undefined) {
+    found.add("not_moving", {
+      code: standing.code,
+      message: readiness.obstacles[0]?.message ?? standing.message,
+    });
     return found.worstFirst();
   }
-  addRecorded(found, report.group);
+  addRecorded(found, group);
   addChecks(found, report);
-  const { id, gaps } = report.group;
-  if (gaps?.recent !== undefined)
-    found.add("recent_gaps", gaps.recent, { remedy: `pointsman history ${id}` });
-  for (const one of report.readiness.obstacles) if (isCriticalFault(one)) found.add("agent_fault", one);
+  if (group.gaps?.recent !== undefined) found.add("recent_gaps", group.gaps.recent);
+  for (const one of readiness.obstacles) if (isCriticalFault(one)) found.add("agent_fault", one);
   const observed = observedSite(report);
   if (observed !== null) addObserved(found, report, observed);
   else {
     addPrimary(found, report);
     addSwitch(found, report, nowMs);
     addStandbys(found, report);
-    addReadiness(found, report);
   }
+  addReadiness(found, report, observed !== null);
   return found.worstFirst();
 }
 
@@ -64,7 +65,7 @@ export function diagnose(report: GroupReport, nowMs: number | null = null): Cond
  * changing when one holds needs a new log version.
  */
 export function diagnoseRecorded(group: GroupState): Condition[] {
-  const found = new Conditions(group.id);
+  const found = new Conditions();
   addRecorded(found, group);
   return found.worstFirst();
 }
@@ -74,11 +75,9 @@ export function hasProblem(report: GroupReport): boolean {
 }
 
 function addRecorded(found: Conditions, group: GroupState): void {
-  const { id, plan, proposal, notedCode, notReady, outdated, agentFaults = [] } = group;
-  if (group.mode === "hold") found.add("on_hold", null, { remedy: `pointsman resume ${id}` });
-  if (proposal?.rejected === null)
-    found.add("awaits_approval", proposal, { remedy: `pointsman approve ${id} --to ${proposal.to}` });
-  if (group.ticket.status === "revoked") found.add("ticket_revoked", null);
+  const { plan, proposal, notedCode, notReady, outdated, agentFaults = [] } = group;
+  if (group.mode === "hold") found.add("on_hold", null);
+  if (proposal?.rejected === null) found.add("awaits_approval", proposal);
   if (outdated?.problem !== undefined) found.add("records_outdated", outdated.problem);
   if (plan?.status !== "done" || plan.kind === "rollback") found.add("no_switch_succeeded", null);
   if (group.notServed !== undefined) found.add("noted_not_served", null);
@@ -106,12 +105,12 @@ function addChecks(found: Conditions, report: GroupReport): void {
 /** An observed group has no primary and never moves, and neither is a problem. */
 function addObserved(found: Conditions, report: GroupReport, site: string): void {
   const { sites, standing, readiness, failsafe } = report;
-  if (failsafe?.state === "waiting") found.add("failsafe_waits", failsafe, NOTICE);
+  if (failsafe?.state === "waiting") found.add("agents_unaccounted", failsafe, "notice");
   const verdict = sites.find((one) => one.site === site)?.verdict;
-  if (verdict === "down") return found.add("serving_down", { site });
-  if (verdict !== "up") found.add("serving_unknown", { site });
-  if (readiness.to === null && !readiness.obstacles.some(isAwaitedCopy)) found.add("no_standby", null);
-  if (standing.noteworthy) found.add("policy_note", standing);
+  if (verdict === "down") return found.add("primary_down", { site });
+  if (verdict !== "up") found.add("primary_unknown", { site, why: undefined });
+  if (readiness.to === null && !readiness.obstacles.some(isAwaitedCopy)) found.add("no_standby", []);
+  if (standing.noteworthy) found.add("not_moving", { code: standing.code, message: standing.message });
 }
 
 function addPrimary(found: Conditions, report: GroupReport): void {
@@ -119,74 +118,66 @@ function addPrimary(found: Conditions, report: GroupReport): void {
   const { plan, routed, ticket } = group;
   const site = primaryOf(report);
   const verdict = sites.find((one) => one.site === site)?.verdict;
-  const unlessMoving = plan?.status === "running" || standing.action === "switch" ? NOTICE : {};
+  const unlessMoving = plan?.status === "running" || standing.action === "switch" ? "notice" : "critical";
   // The hold is the alarm, and pages nobody.
-  const unlessExpected = report.clients?.expected === "restart" ? NOTICE : unlessMoving;
+  const unlessExpected = report.clients?.expected === "restart" ? "notice" : unlessMoving;
   if (sites.length > 0 && sites.every((one) => one.verdict === "down")) found.add("all_down", null);
   else if (site === null) found.add("no_primary", null, unlessMoving);
   else if (verdict === "down") found.add("primary_down", { site }, unlessExpected);
   else if (verdict !== "up") {
     const first = readiness.obstacles.find(isOrdinary);
-    const hasLasted = readiness.state === "not_ready" && first?.code === PRIMARY_UNKNOWN;
-    found.add("primary_unknown", { site }, hasLasted ? { severity: "critical" } : {});
+    const why = first?.code === PRIMARY_UNKNOWN ? first.message : undefined;
+    const hasLasted = readiness.state === "not_ready" && why !== undefined;
+    found.add("primary_unknown", { site, why }, hasLasted ? "critical" : "warning");
   }
-  if (failsafe?.state === "in_use") found.add("failsafe_in_use", failsafe);
+  if (failsafe?.state === "in_use") found.add("serving_alone", failsafe);
   if (site === null) return;
-  if (failsafe?.state === "waiting") found.add("failsafe_waits", failsafe);
+  if (failsafe?.state === "waiting") found.add("agents_unaccounted", failsafe);
   if (routed !== null && routed.site !== ticket.site) found.add("routed_elsewhere", routed, unlessMoving);
 }
 
-function addSwitch(found: Conditions, { group, standing }: GroupReport, nowMs: number | null): void {
-  const { plan, ticket } = group;
+function addSwitch(found: Conditions, report: GroupReport, nowMs: number | null): void {
+  const { plan, ticket, notedCode } = report.group;
+  const { action, code, message, noteworthy } = report.standing;
   if (plan?.status === "running") {
     const forMs = nowMs === null ? 0 : nowMs - plan.startedAtMs;
-    const awaitsSilentHosts = group.notedCode === PRIMARY_SILENT && ticket.status === "revoked";
+    const awaitsSilentHosts = notedCode === PRIMARY_SILENT && ticket.status === "revoked";
     const severity = awaitsSilentHosts || forMs > SWITCH_LONG_MS ? "critical" : "warning";
-    return found.add("plan_running", { plan, forMs, awaitsSilentHosts }, { severity });
+    return found.add("switch_running", { plan, forMs, awaitsSilentHosts }, severity);
   }
-  if (plan?.status === "failed") found.add("plan_failed", plan);
-  else if (plan !== null && plan.status !== "done") found.add("plan_unfinished", null);
-  if (standing.action === "switch") found.add("about_to_move", standing);
+  if (plan !== null && plan.status !== "done")
+    found.add("switch_failed", plan, plan.status === "failed" ? "critical" : "notice");
+  const isAtRest = primaryOf(report) !== null && (code === "primary_up" || code === "hold");
+  const isAlarming = noteworthy && report.clients?.expected !== "restart";
+  if (action === "switch") found.add("about_to_move", { code, message });
+  else if (!isAtRest) found.add("not_moving", { code, message }, isAlarming ? "warning" : "info");
 }
 
 function addStandbys(found: Conditions, report: GroupReport): void {
-  const { id, failedSites } = report.group;
+  const { failedSites } = report.group;
   const passed = passedSites(report);
-  const hasNone = primaryOf(report) !== null && passed.length > 0;
-  if (hasNone) found.add("no_successor", passed);
-  if (failedSites.length > 0)
-    found.add("sites_failed", failedSites, { remedy: `pointsman resume ${id}`, ...(hasNone && NOTICE) });
-  const site = report.data?.sites.find(({ facts }) => facts?.diverged?.isWaiting)?.site;
-  if (report.readiness.warnings.some(({ code }) => code === REJOIN_WAITS))
-    found.add("rejoin_waits", { site });
+  if (primaryOf(report) !== null && passed.length > 0) found.add("no_standby", passed);
+  if (failedSites.length > 0) found.add("sites_failed", failedSites);
+  const waiting = report.data?.sites.find(({ facts }) => facts?.diverged?.isWaiting);
+  const facts = { site: waiting?.site, diverged: waiting?.facts?.diverged };
+  if (report.readiness.warnings.some(({ code }) => code === REJOIN_WAITS)) found.add("rejoin_waits", facts);
   // The agent has reported the fault to this witness, but it is not in the log yet.
-  else if (site !== undefined) found.add("rejoin_waits", { site }, { severity: "info" });
+  else if (waiting !== undefined) found.add("rejoin_waits", facts, "info");
 }
 
-/** Runs last, because the policy's note and most obstacles only repeat an alarm that has been found already. */
-function addReadiness(found: Conditions, { readiness, standing }: GroupReport): void {
+function addReadiness(found: Conditions, { readiness }: GroupReport, isObserved: boolean): void {
   const { state, obstacles, warnings } = readiness;
-  const misdirected = [...obstacles, ...warnings].find(isMisdirected);
+  const misdirected = isObserved ? undefined : [...obstacles, ...warnings].find(isMisdirected);
   if (misdirected !== undefined) found.add("misdirected", misdirected);
-  if (standing.noteworthy && !found.hasAlarm) found.add("policy_note", standing);
-  if (state === "not_ready") {
-    found.add("not_ready", null);
-    const worst = obstacles.find(isAboutAgent) ?? obstacles.find(isOrdinary);
-    if (worst !== undefined && (!found.hasAlarm || worst.witnesses.length > 0 || isAboutAgent(worst)))
-      return found.add("failover_obstacle", worst);
-  }
-  const warning = warnings.find((one) => isOrdinary(one) && one.code !== REJOIN_WAITS);
-  if (warning !== undefined) found.add("preflight_warning", warning);
+  for (const one of obstacles)
+    if (isOrdinary(one) && !REPEATS.includes(one.code))
+      found.add("not_ready", one, state === "not_ready" ? "warning" : "info");
+  for (const one of warnings) if (isOrdinary(one) && one.code !== REJOIN_WAITS) found.add("warning", one);
 }
 
 /** False for the obstacles that are critical conditions of their own. */
 export function isOrdinary(obstacle: Obstacle): boolean {
   return !isCriticalFault(obstacle) && !isMisdirected(obstacle);
-}
-
-/** No other condition names the remedy for these obstacles. */
-function isAboutAgent({ code }: Obstacle): boolean {
-  return code === "agent_ahead" || code === "agent_refused" || code === "agent_removed";
 }
 
 /** The site that holds the ticket, or null. */

@@ -25,6 +25,8 @@ export interface Fault {
   readonly stopsPlannedMove?: true;
   /** A managed name has records that Pointsman did not write, so clients may not reach the primary. */
   readonly isMisdirected?: true;
+  /** The check that it is about. Read it with `targetOf`. */
+  readonly target?: string;
   /** The code with which the step would fail. */
   readonly code: string;
   /** Names what is broken, and the remedy; no full stop. The same text for as long as the fault lasts. */
@@ -90,13 +92,12 @@ export function isRouteFinding({ code }: Pick<Fault, "code">): boolean {
   return ROUTE_FINDINGS.some((one) => one === code);
 }
 
-/** The code of the warning about a service's certificate. Its message is `TARGET: WARNING`. */
+/** The code of the warning about a service's certificate. */
 export const SERVICE_CERTIFICATE = "service_certificate";
 
 /** The fault for a check that gives this witness no verdict, or would give none if its target failed. */
 export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fault {
-  // Other witnesses find the target at the start of the message.
-  return { step: "precheck", site, stops: "nobody", code: "no_verdict", message: `${target} ${why}` };
+  return { step: "precheck", site, stops: "nobody", target, code: "no_verdict", message: `${target} ${why}` };
 }
 
 /** A problem that an agent found on its host; it concerns a switch to the agent's site. */

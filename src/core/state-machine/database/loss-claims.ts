@@ -71,8 +71,9 @@ export function compared(state: State, { group: id, site, diverged, isIntact }: 
   const finding =
     loss === undefined
       ? `site ${site} of ${id} had ${formatTransactions(diverged)} that the primary lacks, possibly acknowledged`
-      : `correction to the switch of ${id} from ${site} (epoch ${epoch}): ${describeLoss(loss)}`;
-  const message = `${finding}. ${describeFate(id, site, diverged)}`;
+      : `correction to the switch of ${id} from ${site}: ${describeLoss(loss)}`;
+  const changes = diverged.tables === undefined ? "" : ` They changed ${diverged.tables}.`;
+  const message = `${finding}.${changes} ${describeFate(id, site, diverged)}`;
   return withGroup(
     state,
     { ...(loss === undefined ? group : withLoss(group, epoch, loss)), toldFindings: reported },

@@ -148,10 +148,9 @@ export class ClientAlarm {
     const claim = event === "served" ? "is served" : `is NOT SERVED, as seen from ${self}`;
     const groups = ids.map((group) => {
       const message = this.#statuses.of(group)?.message;
-      return {
-        group,
-        text: message === undefined ? `${group} is no longer configured` : `${group} ${claim}: ${message}`,
-      };
+      return message === undefined
+        ? { group, text: `${group} is no longer configured`, cause: "unchecked" as const }
+        : { group, text: `${group} ${claim}: ${message}` };
     });
     return { event, index: state.appliedIndex, groups, text: groups[0]?.text ?? "", wallMs };
   }

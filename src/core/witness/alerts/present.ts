@@ -16,7 +16,6 @@ import {
   type ReceiverConfig,
 } from "../../model/notify.js";
 import type { State } from "../../model/state.js";
-import { whoAskedToLeave } from "../../model/status/legacy-text.js";
 import { STEP_RETRIED } from "../../model/step.js";
 import { notReadyText } from "../../state-machine/apply-group.js";
 import { conditionHolds } from "../../state-machine/incidents.js";
@@ -87,7 +86,7 @@ function asLeave(state: State, notice: Notice, leave: Leave): Notice {
   const { subject } = notice;
   const isRunning = isLeaving(state, subject);
   const remarks = leave.remarks?.filter(({ agent }) => leave.off.includes(agent)) ?? [];
-  const by = whoAskedToLeave(notice.text);
+  const { by } = leave;
   const text = [
     `${subject} ${isRunning ? "is leaving" : "has left"} Pointsman, and no longer fails over`,
     ...(leave.site === null ? [] : [`it stays at ${leave.site}`]),

@@ -2,7 +2,12 @@
 import type { Epoch, SiteId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
-import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/database/data.js";
+import {
+  type Diverged,
+  isSourceInDoubt,
+  type Reached,
+  type SourceReading,
+} from "../../model/database/data.js";
 import { type Branch, newestOf, shortfall } from "../../model/database/history.js";
 import { isReported, isUnreported, replacedIn } from "../../model/database/set-aside.js";
 import { lookup } from "../../model/group.js";
@@ -60,11 +65,16 @@ export class DataRecords {
             kind: "compared",
             group: group.id,
             site,
-            ...(diverged && { diverged }),
+            ...(diverged && { diverged: this.#loggable(diverged) }),
             ...(isIntact && { isIntact }),
           });
       }
     }
+  }
+
+  #loggable(diverged: Diverged): Diverged {
+    const { tables: _, ...plain } = diverged;
+    return logVersionOf(this.#context.state) >= FIELDS_VERSION ? diverged : plain;
   }
 
   /** Logs what a source has resumed without, once. */
@@ -102,8 +112,7 @@ export class DataRecords {
 
   /**
    * Whether a former source still had all its writes when it was compared. An emptied one had none, and one that went
-   * back in time had lost some. Only a kind that can keep `loss: none` is known to store each write before it
-   * acknowledges it.
+   * back in time had lost some. So may one that acknowledges a write before storing it.
    */
   #isIntact(group: GroupConfig, site: SiteId, epoch: Epoch): boolean {
     const key = `${group.id}/${site}`;
@@ -115,7 +124,8 @@ export class DataRecords {
     const wasBehind = known?.epoch === epoch && known.isBehind;
     const isBehind = wasBehind || this.#data.currentClaimAt(group, site)?.behind !== undefined;
     this.#kept.set(key, { epoch, isKept, isBehind });
-    if (isBehind || facts === undefined || facts.whyAsynchronous !== undefined) return false;
+    if (isBehind || facts === undefined || (facts.whyAsynchronous !== undefined && !facts.isDurable))
+      return false;
     return isKept || facts.diverged?.transactions === 0;
   }
 

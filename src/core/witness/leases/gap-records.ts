@@ -33,9 +33,10 @@ export interface Serving {
   /** By its last report. */
   readonly isServing: boolean;
   readonly isSpare: boolean;
+  readonly isIndirect: boolean;
   /** When its gate was last known to be open and its database writable; minus infinity if never. */
   readonly atMonoMs: number;
-  /** The last time between two reports of service in which another report showed none. */
+  /** The last time between two reports of service in which there was none. */
   readonly lapse: Lapse | undefined;
 }
 
@@ -107,7 +108,10 @@ export class GapRecords {
       byGroup.set(group, served);
       if (isServing(claim)) {
         if (!this.#isClockKnown(run)) continue;
-        if (served.isInterrupted) served.lapse = { fromMs: served.atMonoMs, untilMs: sentAtMonoMs };
+        // The gate may have been shut only between two reports.
+        const wasShut = claim.shut !== undefined && run.startedAtMonoMs + claim.shut.atMs > served.atMonoMs;
+        if (served.isInterrupted || wasShut)
+          served.lapse = { fromMs: served.atMonoMs, untilMs: sentAtMonoMs };
         served.atMonoMs = sentAtMonoMs;
       } else if (data?.unwritable !== undefined && data.facts.role === "primary") {
         const writableAtMonoMs = sentAtMonoMs - data.unwritable.forMs - WRITES_NOTICED_MS;
@@ -124,6 +128,7 @@ export class GapRecords {
     return {
       isServing: claim !== undefined && isServing(claim),
       isSpare: claim?.data?.facts.member === "spare",
+      isIndirect: claim?.isIndirect === true,
       atMonoMs,
       lapse,
     };

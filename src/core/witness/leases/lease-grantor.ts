@@ -500,7 +500,7 @@ export class LeaseGrantor {
     if (holders.every(isReleased))
       return done(
         "released",
-        `the agents of ${site ?? "nobody"} no longer let traffic in under epoch ${epoch}${lease?.stopMs ? ", and their services have stopped" : ""}`,
+        `the agents of ${site ?? "nobody"} no longer let traffic in${lease?.stopMs ? ", and their services have stopped" : ""}`,
       );
     const unstopped = lease === undefined ? [] : this.unstopped(id, lease);
     const stuck = unstopped.find(({ failure }) => failure !== undefined);
@@ -525,7 +525,7 @@ export class LeaseGrantor {
     if (monoMs < sinceMonoMs + waitMs) return null;
     if (mayPromisesRun(hasShutDown)) return null;
     const stopped = hasShutDown ? ", and its services were stopped for a shutdown" : "";
-    return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out${stopped}`);
+    return done("expired", `the lease of ${site ?? "nobody"} has run out${stopped}`);
   }
 
   /**

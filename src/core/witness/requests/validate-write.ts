@@ -25,6 +25,7 @@ import { describeLeave } from "../../model/agents/leave.js";
 import type { ClusterConfig } from "../../model/config.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import type { Command } from "../../model/log/command.js";
+import { planName } from "../../model/plan-text.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
 import { drainsOnlyRequests, previewSteps } from "../../plan/plan.js";
@@ -219,7 +220,7 @@ export function validateGroupWrite(
         afterOff && policyInputOf(afterOff, group.id, { ...known, nowMs, isSilent: () => false });
       const validated = validateSwitchover(vouched ?? input, write.to, write.despiteChecks);
       if (validated.kind === "refused") return refuse(validated.code, validated.message);
-      const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
+      const asked = write.reason === "" ? "an operator asked for it" : write.reason;
       const moveOf = ({ from, evidence, despite }: Omit<typeof validated, "kind">, why: string): Move => {
         const reason = despite === null ? why : `${why}, although site ${write.to} ${despite}`;
         const move = { from, to: write.to, reason, evidence, acceptsLoss: despite !== null };
@@ -253,7 +254,7 @@ export function validateGroupWrite(
       if (write.to !== undefined && write.to !== proposal.to)
         return refuse(
           "outdated",
-          `what is proposed is a ${proposal.plan} to ${proposal.to}, not to ${write.to}`,
+          `what is proposed is a ${planName(proposal.plan)} to ${proposal.to}, not to ${write.to}`,
         );
       return { kind: "reject", group: group.id, proposal: proposal.index, by, reason: write.reason };
     }

@@ -1,4 +1,5 @@
 /** The part of readiness that asks whether the primary's failure would be noticed at all. */
+
 import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId, WitnessId } from "../../base/ids.js";
 import {
@@ -10,8 +11,8 @@ import {
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import type { TargetVerdict } from "../../model/observation.js";
+import { targetOf } from "../../model/old-records.js";
 import type { State } from "../../model/state.js";
-import { isNoVerdictOn } from "../../model/status/legacy-text.js";
 import { type Obstacle, PRIMARY_UNKNOWN } from "../../model/status/readiness.js";
 import { type PolicyInput, siteBecause } from "../../policy/policy.js";
 
@@ -28,7 +29,9 @@ export function whyUndetectable(
     const { stale = true, preflights = {} } = lookup(state.witnesses, witness) ?? {};
     return stale
       ? undefined
-      : lookup(preflights, group.id)?.faults.find((one) => isNoVerdictOn(target, one))?.message;
+      : lookup(preflights, group.id)?.faults.find(
+          (one) => one.code === "no_verdict" && targetOf(one) === target,
+        )?.message;
   };
   const required = verdict.targets.filter((one) => one.required && one.isNew !== true);
   if (verdict.verdict === "unknown") {

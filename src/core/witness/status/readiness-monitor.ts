@@ -7,7 +7,6 @@
 import type { GroupConfig } from "../../model/config.js";
 import { REJOIN_WAITS } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
-import { offersDiscard } from "../../model/status/legacy-text.js";
 import { type Obstacle, PRIMARY_UNKNOWN, type Readiness } from "../../model/status/readiness.js";
 import { policyInputOf } from "../policy-input.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -98,8 +97,9 @@ export function readinessNote(readiness: Readiness): {
   const code = [worst, waiting].flatMap((one) => one?.code ?? []).join(", ") || null;
   const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
   const reason = worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
-  const isShown = waiting === undefined || offersDiscard(reason);
-  return { code, message: isShown ? reason : `${waiting.message}; ${reason}` };
+  // A rejoin that waits explains why there is no candidate.
+  const parts = [waiting?.message, waiting && worst?.code === "no_candidate" ? undefined : reason];
+  return { code, message: parts.filter((part) => part !== undefined).join("; ") };
 }
 
 function worstObstacle({ obstacles }: Readiness): Obstacle | undefined {

@@ -19,6 +19,7 @@ import { CONFIG_BROKEN, DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../.
 import { awaitedCopies } from "../../model/database/unbuilt-standby.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
 import { isUnderMaintenance } from "../../model/maintenance.js";
+import { movesOf } from "../../model/move.js";
 import type { TargetVerdict } from "../../model/observation.js";
 import { primaryChecks } from "../../model/primary-checks.js";
 import type { State } from "../../model/state.js";
@@ -228,6 +229,10 @@ function unsettled(state: State, input: PolicyInput, code: "no_primary" | "prima
 
 function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle[] {
   if (to === null || primaryChecks(group, to).length === 0) return [];
+  const hasStarted = movesOf(state).some(
+    (move) => move.to === to && move.status === "done" && move.from !== null,
+  );
+  if (hasStarted && !state.failedServices?.includes(to)) return [];
   const past = state.failedServices?.includes(to) ? ", where it failed last time" : "";
   const message = `no check can show that the service would start at ${to}${past}: try it with \`pointsman drill ${group.id}\``;
   return [{ code: "cold_standby", message, witnesses: [] }];

@@ -164,6 +164,12 @@ export function* statusReport(input: {
   const { state } = replica;
   const raft = replica.status();
   const stalledTicks = replica.storageStalledTicks;
+  const { electionMaxMs, viewTimeoutMs } = own.config.timings;
+  const isAlone = input.filter !== NO_GROUPS && (input.leaderContactAgeMs ?? Infinity) > electionMaxMs;
+  const heard = input.heard.filter(({ ageMs }) => ageMs < viewTimeoutMs).map(({ witness }) => witness);
+  const unheard = (isAlone ? (state.config?.witnesses ?? []) : [])
+    .map(({ id }) => id)
+    .filter((id) => id !== input.self && !heard.includes(id));
   const status: Omit<StatusReport, "groups"> = {
     cluster: own.config.cluster,
     witness: input.self,
@@ -195,6 +201,7 @@ export function* statusReport(input: {
       }),
     },
     leaderContactAgeMs: input.leaderContactAgeMs,
+    ...(unheard.length > 0 && { unheard }),
     clusterTimeMs: input.nowMs,
     configVersion: state.config?.version ?? null,
     configDiffers:
@@ -209,8 +216,8 @@ export function* statusReport(input: {
   // The dashboard asks this every second, so it builds no list of groups.
   if (input.filter === NO_GROUPS)
     return yield* filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
-  const { nowMs, heard, liveStatus, openWindows } = input;
-  const candidates = candidatesOf(state, { nowMs, heard, liveStatus, openWindows });
+  const { nowMs, liveStatus, openWindows } = input;
+  const candidates = candidatesOf(state, { nowMs, heard: input.heard, liveStatus, openWindows });
   return input.filter === undefined
     ? { ...status, groups: yield* mapEach(candidates, ({ report }) => report()) }
     : yield* filteredStatus(status, candidates, input.filter);

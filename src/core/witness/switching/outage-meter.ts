@@ -1,75 +1,94 @@
 /**
  * Measures a move's time without service (model/status/move-outage.ts). No decision depends on it.
  *
- * The start is fixed with the first step that changes anything, because later evidence misleads: the old service may be
- * back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds, and so does
- * a move whose site is never seen to serve. Each witness fixes it by its own evidence and clock, since any may lead at
- * the end, and cluster time loses some time with each change of leader. Without evidence for either end there is no
- * figure.
+ * The start is fixed with the first step that can interrupt clients, because later evidence misleads: the old service
+ * may be back, and its checks pass through a shut gate. Plans that fail keep that start for the one that succeeds, and
+ * so does a move whose site is never seen to serve. Each witness fixes it by its own evidence and clock, since any may
+ * lead at the end, and cluster time loses some time with each change of leader. Without evidence for either end there
+ * is no figure.
  */
-import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId } from "../../base/ids.js";
-import { type Detector, evaluateSite, type Lapse } from "../../health/health.js";
-import { agentsAt, leaseTerms, needsOneAgent } from "../../model/agents/lease.js";
+import { evaluateSite, type Lapse } from "../../health/health.js";
+import { requestsMsOf } from "../../model/agents/lease.js";
 import {
   type ClusterConfig,
   cacheSeconds,
   findGroup,
   isRequiredOfPrimary,
-  type ProbeSpec,
-  type TargetConfig,
   targetKey,
 } from "../../model/config.js";
-import { lookup } from "../../model/group.js";
-import { hasActed, type Move, type MoveStep, movesOf } from "../../model/move.js";
+import { lookup, runningPlan } from "../../model/group.js";
+import { FIELDS_VERSION, logVersionOf } from "../../model/log/log-version.js";
+import { hasActed, type Move, movesOf } from "../../model/move.js";
 import { leavesFailedSite } from "../../model/primary-checks.js";
-import type { GroupState, Plan, StepRecord } from "../../model/state.js";
-import { formerTtlLeftMs, type MoveOutage } from "../../model/status/move-outage.js";
+import { routeDrainMs } from "../../model/route.js";
+import type { GroupState, Plan } from "../../model/state.js";
+import {
+  formerTtlLeftMs,
+  type MoveOutage,
+  OUTAGE_STARTS_MAX,
+  type OutageStart,
+  type Wait,
+} from "../../model/status/move-outage.js";
 import { comesAfter, setOf } from "../../model/together.js";
-import type { PolicyInput } from "../../policy/policy.js";
-import type { GapRecords } from "../leases/gap-records.js";
-import type { FailureAges } from "../views/failure-ages.js";
+import type { ClientProbes } from "../views/client-probes.js";
 import type { WitnessContext } from "../witness-context.js";
+import { outageEnd } from "./outage-end.js";
+import { blockerOf, waitsOf } from "./outage-waits.js";
+import {
+  agentSigns,
+  beforeLapses,
+  checkSigns,
+  type Sign,
+  type SignInput,
+  type SignSources,
+} from "./service-signs.js";
 
-type Context = Pick<WitnessContext, "self" | "isLeader" | "state" | "monoMs" | "moment" | "timings">;
-type Input = Pick<PolicyInput, "config" | "group" | "state">;
+type Context = Pick<
+  WitnessContext,
+  "self" | "isLeader" | "role" | "state" | "monoMs" | "moment" | "timings" | "send"
+>;
 
-interface Parts {
-  readonly detector: Pick<Detector, "timesOf">;
-  readonly failureAges: Pick<FailureAges, "isOutvoted">;
+interface Parts extends SignSources {
   /** See status/freshness.ts. */
   readonly freshness: { readonly currentAtMonoMs: number };
-  readonly gaps: Pick<GapRecords, "servingOf">;
-}
-
-/** What this witness knows of one check or agent of a site. */
-interface Sign {
-  readonly isFailing: boolean;
-  /** Good news is overdue, as after this witness was paused. That may hide a failure, but does not show one. */
-  readonly isOverdue?: boolean;
-  /** When it last showed that clients were served; minus infinity if it never did. */
-  readonly wellAtMonoMs: number;
-  readonly lapses?: readonly Lapse[];
+  readonly clientProbes: Pick<ClientProbes, "all">;
 }
 
 interface Start {
-  /** The `startedAtMs` of the plan that acted first. */
+  /** The `startedAtMs` of the plan that acted first, and when it was decided and first acted. */
   readonly planAtMs: number;
+  readonly decidedAtMonoMs: number;
+  readonly actsAtMonoMs: number;
+  /** Infinity: nothing has interrupted clients so far. Minus infinity: that is not known. */
   readonly atMonoMs: number;
+  /** The latest start that a follower's word may give. */
+  readonly latestMonoMs: number;
+  /** The site whose `drain` hooks run. They need not stop its service, so its signs decide. */
+  readonly draining?: SiteId;
   /** Where the names pointed; undefined if that is not one known site. */
   readonly routedTo: SiteId | undefined;
   readonly cacheMs: number;
+  readonly leaderlessMs: number;
+  readonly blocker: Wait | null;
 }
 
-/** An agent or check that was last well more than this many intervals ago is overdue. */
-const MISSED_INTERVALS = 2;
 const RESOLUTION_MS = 100;
+/** The leader's time between probes while it dates a planned move's start or a move's end. Unit: ms. */
+const CLOSE_WATCH_MS = 200;
+const LEADERLESS_MAX = 8;
 
 export class OutageMeter {
   readonly #context: Context;
   readonly #parts: Parts;
-  /** By group: the start of its latest outage; null if that is unknown. */
+  /** By group: the start of its latest outage; null if nobody can know it. */
   readonly #starts = new Map<string, Start | null>();
+  /** The groups that have a start, and no figure yet. */
+  readonly #open = new Set<string>();
+  #unsent: OutageStart[] = [];
+  /** The latest times in which this witness heard no leader. */
+  #leaderless: readonly Lapse[] = [];
+  #ledAtMonoMs = Number.NEGATIVE_INFINITY;
   #stalledAtMonoMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Context, parts: Parts) {
@@ -81,43 +100,146 @@ export class OutageMeter {
     this.#stalledAtMonoMs = this.#context.monoMs;
   }
 
+  onTick(): void {
+    const { state, isLeader } = this.#context;
+    this.#noteLeader();
+    for (const id of this.#open) {
+      const current = lookup(state.groups, id);
+      if (current === undefined || current.plan?.status === "done") this.#open.delete(id);
+      else if (isLeader && runningPlan(current) !== null) this.#watchClosely(id);
+    }
+  }
+
+  #noteLeader(): void {
+    const { monoMs, timings, isLeader } = this.#context;
+    const ledAtMonoMs = isLeader
+      ? monoMs
+      : Math.max(this.#ledAtMonoMs, this.#parts.freshness.currentAtMonoMs);
+    if (ledAtMonoMs - this.#ledAtMonoMs > timings.electionMinMs && Number.isFinite(this.#ledAtMonoMs))
+      this.#leaderless = [...this.#leaderless, { fromMs: this.#ledAtMonoMs, untilMs: ledAtMonoMs }].slice(
+        -LEADERLESS_MAX,
+      );
+    this.#ledAtMonoMs = ledAtMonoMs;
+  }
+
+  /** Includes the time since a leader was last known to be current, which lags behind the first word of a new one. */
+  #leaderlessMsSince(sinceMonoMs: number): number {
+    const { monoMs, timings } = this.#context;
+    this.#noteLeader();
+    const isRecent = monoMs - this.#ledAtMonoMs > timings.electionMinMs && Number.isFinite(this.#ledAtMonoMs);
+    return [
+      ...this.#leaderless,
+      ...(isRecent ? [{ fromMs: this.#ledAtMonoMs, untilMs: monoMs }] : []),
+    ].reduce((sum, { fromMs, untilMs }) => sum + Math.max(0, untilMs - Math.max(fromMs, sinceMonoMs)), 0);
+  }
+
+  #watchClosely(id: string): void {
+    const { config } = this.#context.state;
+    const { draining } = this.#starts.get(id) ?? {};
+    const at =
+      config === null ? undefined : findGroup(config, id)?.sites.find(({ site }) => site === draining);
+    for (const target of at?.targets.filter(isRequiredOfPrimary) ?? [])
+      if (at !== undefined)
+        this.#parts.detector.watchClosely(targetKey(id, at.site, target.id), CLOSE_WATCH_MS);
+    this.#parts.clientProbes.all.get(id)?.watch.hurry(CLOSE_WATCH_MS);
+  }
+
   /** A `begin` of the current term was applied, and gave that state. */
   onBegun(state: GroupState): void {
     const { config } = this.#context.state;
     const group = config === null ? undefined : findGroup(config, state.id);
     const { plan } = state;
-    if (config === null || group === undefined || plan === null || attemptsToAct(plan) !== 1) return;
-    if (sinceLastSuccess(state, plan).find(hasActed) !== plan) return;
+    if (config === null || group === undefined || plan === null) return;
+    const input = { config, group, state };
     const actsAtMonoMs = this.#context.isLeader ? this.#context.monoMs : this.#beforeCommitMonoMs;
-    this.#starts.set(state.id, this.#startOf({ config, group, state }, plan, actsAtMonoMs));
+    const known = this.#starts.get(state.id);
+    if (attemptsToAct(plan) === 1 && sinceLastSuccess(state, plan).find(hasActed) === plan)
+      this.#begin(input, plan, actsAtMonoMs);
+    else if (known?.draining !== undefined && !isGentle(input, plan, this.#context.state))
+      this.#starts.set(state.id, this.#afterDrain(input, plan, known, known.draining, actsAtMonoMs));
   }
 
-  /** The figure of a plan whose steps have all succeeded or were skipped. */
-  measure(input: Input, plan: Plan): MoveOutage | undefined {
+  #begin(input: SignInput, plan: Plan, actsAtMonoMs: number): void {
+    const { isLeader, monoMs, state } = this.#context;
+    const start = this.#startOf(input, plan, actsAtMonoMs);
+    this.#starts.set(plan.group, start);
+    if (start === null) return;
+    this.#open.add(plan.group);
+    const { planAtMs, atMonoMs, leaderlessMs } = start;
+    const isNews = !isLeader && leavesFailedSite(plan) && Number.isFinite(atMonoMs);
+    if (isNews && logVersionOf(state) >= FIELDS_VERSION && this.#unsent.length < OUTAGE_STARTS_MAX)
+      this.#unsent.push({
+        group: plan.group,
+        planAtMs: Math.round(planAtMs),
+        beforeMs: Math.ceil(monoMs - atMonoMs + this.#context.timings.tickMs),
+        leaderlessMs: Math.round(leaderlessMs),
+      });
+  }
+
+  /** Tells the leader of the starts that were fixed since the last call. */
+  flush(): void {
+    const [starts, { leader }] = [this.#unsent, this.#context.role];
+    if (starts.length === 0) return;
+    this.#unsent = [];
+    if (leader !== null && !this.#context.isLeader)
+      this.#context.send(leader, { kind: "outage_starts", starts });
+  }
+
+  /**
+   * A follower may have probed the site later, or have run when this witness did not. It applied the first step after
+   * this witness did, so counting back from that moment errs on the early side, however long the message took.
+   */
+  onStarts(starts: readonly OutageStart[]): void {
+    for (const { group, planAtMs, beforeMs, leaderlessMs } of starts) {
+      const own = this.#open.has(group) ? this.#starts.get(group) : null;
+      if (own == null || Math.round(own.planAtMs) !== planAtMs) continue;
+      const atMonoMs = Math.min(own.actsAtMonoMs - beforeMs, own.latestMonoMs);
+      if (atMonoMs <= own.atMonoMs) continue;
+      const isOwnUnknown = own.atMonoMs === -Infinity;
+      this.#starts.set(group, {
+        ...own,
+        atMonoMs,
+        ...(isOwnUnknown && { leaderlessMs, latestMonoMs: atMonoMs }),
+      });
+    }
+  }
+
+  /** The figure of a plan whose steps have all succeeded or were skipped. `pending`: ask again at the next tick. */
+  measure(input: SignInput, plan: Plan): MoveOutage | undefined | "pending" {
     const { config, group, state } = input;
-    const { self, monoMs, moment } = this.#context;
-    const start = this.#starts.get(group.id);
+    const context = this.#context;
+    const known = this.#starts.get(group.id);
     const plans = sinceLastSuccess(state, plan);
-    if (start == null || start.planAtMs !== plans.find(hasActed)?.startedAtMs) return undefined;
+    if (known == null || known.planAtMs !== plans.find(hasActed)?.startedAtMs) return undefined;
     if (state.takeover !== undefined) return undefined;
-    const last = plan.steps.findLast(isBeforeAnnounce);
-    if (last?.status !== "done" || last.finishedAtMs === null) return undefined;
-    // `verify` has waited for the checks that only a primary passes.
-    if (this.#signsOf(input, plan.to, ({ required }) => required).some(({ isFailing }) => isFailing))
-      return undefined;
+    // A step that another leader began may have followed the drain at any time.
+    const isUntouched = plan.to === known.draining && plan.from === null;
+    const ownMonoMs = Math.min(
+      known.atMonoMs,
+      known.draining === undefined
+        ? Infinity
+        : isUntouched
+          ? this.#lapseSince(input, known, known.draining)
+          : known.actsAtMonoMs,
+    );
+    const atMonoMs = Math.min(ownMonoMs, ...this.#predecessorStarts(config, plan, known));
+    if (atMonoMs === -Infinity) return undefined;
     const haveNamesMoved =
-      start.routedTo !== plan.to ||
+      known.routedTo !== plan.to ||
       plans.some(
         ({ to, steps }) =>
           to !== plan.to && steps.some(({ step, attempt }) => step === "route" && attempt > 0),
       );
-    const cacheMs = haveNamesMoved ? roundUp(Math.max(start.cacheMs, 1000 * cacheSeconds(config, group))) : 0;
-    const atMonoMs = Math.min(start.atMonoMs, ...this.#predecessorStarts(config, plan, start));
-    if (!Number.isFinite(atMonoMs)) return undefined;
-    const endedAgoMs = last.by === self ? moment.nowMs - last.finishedAtMs : 0;
-    // A step's time is that of the tick before it.
-    const switchMs = roundUp(monoMs - endedAgoMs + config.timings.tickMs - atMonoMs);
-    return { upToMs: switchMs + cacheMs, ...(cacheMs > 0 && { cacheMs }) };
+    const ttlMs = haveNamesMoved ? roundUp(Math.max(known.cacheMs, 1000 * cacheSeconds(config, group))) : 0;
+    const client = ttlMs > 0 ? undefined : this.#parts.clientProbes.all.get(group.id)?.watch.measurement(0);
+    const endMonoMs = outageEnd({ context, sources: this.#parts, client }, input, plan, atMonoMs);
+    if (endMonoMs === null || endMonoMs === "pending") return endMonoMs ?? undefined;
+    const upToMs = roundUp(Math.max(0, endMonoMs - atMonoMs));
+    if (logVersionOf(context.state) < FIELDS_VERSION)
+      return { upToMs: upToMs + ttlMs, ...(ttlMs > 0 && { cacheMs: ttlMs }) };
+    const firstMs = known.decidedAtMonoMs - atMonoMs;
+    const waits = waitsOf({ ...known, firstMs, lastMs: firstMs + plan.startedAtMs - known.planAtMs }, plan);
+    return { upToMs, ...(ttlMs > 0 && { ttlMs }), ...(waits.length > 0 && { waits }) };
   }
 
   /** A group's checks may pass while one that it depends on has failed. Minus infinity: that start is unknown. */
@@ -125,7 +247,10 @@ export class OutageMeter {
     return this.#movingWith(config, plan)
       .filter((id) => comesAfter(config, plan.group, id))
       .map((id) => this.#starts.get(id))
-      .map((start) => (start != null && start.planAtMs >= own.planAtMs ? start.atMonoMs : -Infinity));
+      .map((start) => {
+        if (start == null || start.planAtMs < own.planAtMs) return -Infinity;
+        return start.draining === undefined ? start.atMonoMs : Math.min(start.atMonoMs, start.actsAtMonoMs);
+      });
   }
 
   /** The other groups whose plans were decided together with this one. */
@@ -147,41 +272,87 @@ export class OutageMeter {
     return isPrompt ? currentAtMonoMs - timings.electionMinMs : -Infinity;
   }
 
-  #startOf(input: Input, plan: Plan, actsAtMonoMs: number): Start | null {
+  #signsOf(input: SignInput, site: SiteId): Sign[] {
+    const { monoMs } = this.#context;
+    return [
+      ...checkSigns(this.#parts, input, site, isRequiredOfPrimary, monoMs),
+      ...agentSigns(this.#parts, input, site, monoMs),
+    ];
+  }
+
+  #startOf(input: SignInput, plan: Plan, actsAtMonoMs: number): Start | null {
     const { config, group, state } = input;
     // The ticket may be at the new site already. After a restore, the log may lack moves.
     const arrival = movesOf(state).findLast(({ status }) => status === "done");
     if (arrival === undefined || plan.kind === "initial" || state.ticket.unconfirmed) return null;
     const site = arrival.to;
-    const signs = this.#signsOf(input, site, isRequiredOfPrimary);
+    const signs = this.#signsOf(input, site);
     const failing = signs.filter(({ isFailing, isOverdue }) => isFailing || isOverdue);
     const seen = evaluateSite(config, group, site, this.#context.state.witnesses, state);
+    const downSinceMs = seen.verdict === "down" ? seen.sinceMs : null;
     const isTakenAlong = seen.verdict !== "down" && this.#movingWith(config, plan).length > 0;
-    // A witness that does not see the failure cannot date it.
-    if (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong) return null;
     // At a failed site, a check that still passes may just not have been probed again.
     const counted = leavesFailedSite(plan) ? signs : failing;
     const { nowMs, monoMs } = this.#context.moment;
     // Cluster time can only have lost time, which makes the arrival seem later.
-    const arrivedAtMs = arrival.steps.findLast(isBeforeAnnounce)?.finishedAtMs ?? arrival.endedAtMs;
+    const arrivedAtMs =
+      arrival.steps.findLast(({ step }) => step !== "announce")?.finishedAtMs ?? arrival.endedAtMs;
     const arrivedAtMonoMs = monoMs - (nowMs - arrivedAtMs) + config.timings.tickMs;
     // A check that passes again may have been failing when another began to.
     const servedAtMonoMs = beforeLapses(
       Math.min(...counted.map(({ wellAtMonoMs }) => wellAtMonoMs)),
       signs.flatMap(({ lapses = [] }) => lapses).filter(({ untilMs }) => untilMs > arrivedAtMonoMs),
     );
-    const atMonoMs = Math.min(actsAtMonoMs, servedAtMonoMs);
-    const othersSawItSooner = [state.notServed?.sinceMs, seen.verdict === "down" ? seen.sinceMs : null].some(
+    const drainsGently = Number.isFinite(actsAtMonoMs) && isGentle(input, plan, this.#context.state);
+    const atMonoMs = Math.min(drainsGently ? Infinity : actsAtMonoMs, servedAtMonoMs);
+    const othersSawItSooner = [state.notServed?.sinceMs, downSinceMs].some(
       (sinceMs) => sinceMs != null && nowMs - sinceMs > monoMs - atMonoMs,
     );
-    if (!Number.isFinite(atMonoMs) || othersSawItSooner) return null;
-    const cacheMs = Math.max(1000 * cacheSeconds(config, group), formerTtlLeftMs(state.formerTtl, nowMs));
-    const start = { planAtMs: plan.startedAtMs, atMonoMs, routedTo: state.routed?.site, cacheMs };
-    return servedAtMonoMs >= arrivedAtMonoMs ? start : this.#joinedToPrevious(input, start);
+    // A witness that does not see the failure cannot date it.
+    const isUndated = othersSawItSooner || (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong);
+    const intervalsMs = group.sites.flatMap(({ targets }) => targets.map(({ intervalMs }) => intervalMs));
+    const start: Start = {
+      planAtMs: plan.startedAtMs,
+      decidedAtMonoMs: monoMs - (nowMs - plan.startedAtMs),
+      actsAtMonoMs,
+      atMonoMs: isUndated ? -Infinity : atMonoMs,
+      // A follower that reached the site for much longer had a better path than some clients.
+      latestMonoMs: isUndated || atMonoMs === -Infinity ? actsAtMonoMs : atMonoMs + Math.min(...intervalsMs),
+      ...(drainsGently && { draining: site }),
+      routedTo: state.routed?.site,
+      cacheMs: Math.max(1000 * cacheSeconds(config, group), formerTtlLeftMs(state.formerTtl, nowMs)),
+      leaderlessMs: this.#leaderlessMsSince(atMonoMs),
+      blocker: blockerOf(state, plan, downSinceMs),
+    };
+    if (start.atMonoMs === -Infinity || servedAtMonoMs >= arrivedAtMonoMs) return start;
+    return this.#joinedToPrevious(input, start);
+  }
+
+  /** The start, once a step follows the drain hooks. */
+  #afterDrain(input: SignInput, plan: Plan, start: Start, site: SiteId, actsAtMonoMs: number): Start {
+    const lapseMonoMs = this.#lapseSince(input, start, site);
+    // A rollback leaves an open gate open, so the signs still decide.
+    if (plan.to === site) return { ...start, atMonoMs: Math.min(start.atMonoMs, lapseMonoMs) };
+    // A hook may have stopped the service since its last probe.
+    const checks = checkSigns(this.#parts, input, site, isRequiredOfPrimary, this.#context.monoMs);
+    const atMonoMs = Math.min(actsAtMonoMs, lapseMonoMs, ...checks.map(({ wellAtMonoMs }) => wellAtMonoMs));
+    const { draining: _, ...rest } = start;
+    return { ...rest, atMonoMs: Math.min(start.atMonoMs, Math.max(start.actsAtMonoMs, atMonoMs)) };
+  }
+
+  /** When the site was first seen not to serve since the drain began; infinity if it has not been. */
+  #lapseSince(input: SignInput, { actsAtMonoMs }: Start, site: SiteId): number {
+    const times = this.#signsOf(input, site).flatMap(
+      ({ isFailing, isOverdue, wellAtMonoMs, lapses = [] }) => [
+        ...(isFailing || isOverdue ? [wellAtMonoMs] : []),
+        ...lapses.flatMap(({ fromMs, untilMs }) => (untilMs > actsAtMonoMs ? fromMs : [])),
+      ],
+    );
+    return Math.max(actsAtMonoMs, Math.min(...times));
   }
 
   /** Nothing shows that the site served after the move to it, so the outage of that move may never have ended. */
-  #joinedToPrevious({ config, group, state }: Input, start: Start): Start | null {
+  #joinedToPrevious({ config, group, state }: SignInput, start: Start): Start | null {
     const [arrival, before] = movesOf(state)
       .filter(({ status }) => status === "done")
       .reverse();
@@ -191,51 +362,16 @@ export class OutageMeter {
     // That outage may have begun with another group's, whose start is no longer known.
     if (setOf(config, group.id).some(({ id }) => id !== group.id && comesAfter(config, group.id, id)))
       return null;
+    const previousMonoMs = previous.draining === undefined ? previous.atMonoMs : previous.actsAtMonoMs;
+    const atMonoMs = Math.min(previous.atMonoMs, previousMonoMs, start.atMonoMs);
     return {
-      planAtMs: start.planAtMs,
-      atMonoMs: Math.min(previous.atMonoMs, start.atMonoMs),
+      ...start,
+      atMonoMs,
+      latestMonoMs: atMonoMs,
       routedTo: previous.routedTo === start.routedTo ? start.routedTo : undefined,
       cacheMs: Math.max(previous.cacheMs, start.cacheMs),
+      blocker: { on: "earlier_switch", ms: start.decidedAtMonoMs - previous.decidedAtMonoMs },
     };
-  }
-
-  #signsOf(input: Input, site: SiteId, counts: (target: TargetConfig) => boolean): Sign[] {
-    const { group, state } = input;
-    const targets = group.sites.find((one) => one.site === site)?.targets.filter(counts) ?? [];
-    const checks = targets.flatMap(({ id, probe, intervalMs }): Sign | [] => {
-      const key = targetKey(group.id, site, id);
-      if (state.newChecks?.includes(key) || this.#parts.failureAges.isOutvoted(key)) return [];
-      const {
-        failingSinceMs = null,
-        wellMs = -Infinity,
-        lapses = [],
-      } = this.#parts.detector.timesOf(key) ?? {};
-      const isFailing = failingSinceMs !== null;
-      if (probe.kind === "heartbeat" && !isFailing) return [];
-      // A monitoring server may report a failure any time after it began.
-      if (asksMonitor(probe)) return isFailing ? { isFailing, wellAtMonoMs: -Infinity } : [];
-      const isOverdue =
-        Number.isFinite(wellMs) && this.#context.monoMs - wellMs > MISSED_INTERVALS * intervalMs;
-      return { isFailing, isOverdue, wellAtMonoMs: wellMs, lapses };
-    });
-    return [...checks, ...this.#agentSigns(input, site)];
-  }
-
-  #agentSigns({ config, group }: Input, site: SiteId): Sign[] {
-    const sinceMonoMs = this.#context.monoMs - MISSED_INTERVALS * leaseTerms(config.timings).renewEveryMs;
-    const signs = agentsAt(group, site).flatMap((agent): Sign | [] => {
-      const { isServing, isSpare, atMonoMs, lapse } = this.#parts.gaps.servingOf(agent, group.id);
-      if (isSpare && agentsAt(group, site).length > 1) return [];
-      // The tick allows for the time that even the fastest report takes to arrive.
-      return {
-        isFailing: !isServing,
-        isOverdue: atMonoMs < sinceMonoMs,
-        wellAtMonoMs: atMonoMs - config.timings.tickMs,
-        lapses: lapse === undefined ? [] : [{ ...lapse, fromMs: lapse.fromMs - config.timings.tickMs }],
-      };
-    });
-    if (!needsOneAgent(group, site)) return signs;
-    return signs.toSorted((one, other) => other.wellAtMonoMs - one.wellAtMonoMs || 0).slice(0, 1);
   }
 }
 
@@ -245,23 +381,19 @@ function sinceLastSuccess(state: GroupState, plan: Plan): readonly (Move | Plan)
   return [...moves.slice(moves.findLastIndex(({ status }) => status === "done") + 1), plan];
 }
 
-/** The latest time, up to `atMs`, that is in none of the lapses. */
-function beforeLapses(atMs: number, lapses: readonly Lapse[]): number {
-  const lapse = lapses.find(({ fromMs, untilMs }) => fromMs < atMs && atMs < untilMs);
-  return lapse === undefined ? atMs : beforeLapses(lapse.fromMs, lapses);
-}
-
-function isBeforeAnnounce({ step }: MoveStep | StepRecord): boolean {
-  return step !== "announce";
+/**
+ * Whether the plan's current step interrupts clients only if the signs show it: a drain that neither holds back nor
+ * turns away new connections. The agents of 0.5.0 do not report when they begin to drain a database.
+ */
+function isGentle({ group }: SignInput, { steps, cursor }: Plan, cluster: Context["state"]): boolean {
+  const { step } = steps[cursor] ?? {};
+  if (step === "precheck") return true;
+  const isSeen = group.data === undefined || logVersionOf(cluster) >= FIELDS_VERSION;
+  return step === "drain" && isSeen && requestsMsOf(group) + routeDrainMs(group.route) === 0;
 }
 
 function attemptsToAct({ steps }: Plan): number {
   return steps.reduce((sum, { step, attempt }) => (step === "precheck" ? sum : sum + attempt), 0);
-}
-
-function asksMonitor(probe: ProbeSpec): boolean {
-  if (probe.kind === "combined") return probe.parts.some((part) => asksMonitor(part.probe));
-  return probe.kind !== "heartbeat" && checkSpecOf(probe).monitor !== undefined;
 }
 
 function roundUp(ms: number): number {

@@ -21,6 +21,7 @@ import { configSourceOf } from "../../model/config-change.js";
 import { currentStep } from "../../model/group.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../../model/log/command.js";
 import type { SiteVerdict } from "../../model/observation.js";
+import { planName } from "../../model/plan-text.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../../model/state.js";
 import { describeOutage } from "../../model/status/move-outage.js";
 import { STEP_RETRIED } from "../../model/step.js";
@@ -516,6 +517,7 @@ export class Reconciler {
         const gapMs =
           action.status === "done" ? this.#parts.gaps.ofSwitch(group, input.state, plan) : undefined;
         const outage = action.status === "done" ? this.#parts.outages.measure(input, plan) : undefined;
+        if (outage === "pending") return;
         return propose({
           kind: "close",
           group: group.id,
@@ -549,7 +551,7 @@ export class Reconciler {
         ? whyPromisesRun(input, plan.to)
         : null);
     if (why === null) return;
-    const message = `the ${plan.kind} to ${plan.to} is waiting: ${why}`;
+    const message = `the ${planName(plan.kind)} to ${plan.to} is waiting: ${why}`;
     this.#context.propose(`group ${group.id}`, {
       kind: "note",
       group: group.id,

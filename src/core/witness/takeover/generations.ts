@@ -70,7 +70,7 @@ export class Generations {
     this.#context.warn("superseded", "another witness has taken over: this one has rejoined it as a learner");
     for (const { id, ticket } of Object.values(before.groups)) {
       if (ticket.site === null || ticket.site === lookup(after.groups, id)?.ticket.site) continue;
-      const message = `for this witness, site ${ticket.site} was primary of ${id} until now (epoch ${ticket.epoch}): check that site for writes that the new primary lacks`;
+      const message = `for this witness, site ${ticket.site} was primary of ${id} until now: check that site for writes that the new primary lacks`;
       this.#context.warn("superseded", message);
     }
   }

@@ -3,8 +3,10 @@
  * the group stays there: where the names point, and what agents found on their hosts. All witnesses check, because any
  * one of them may lack the key or connectivity. The results reach the leader in their views.
  */
+
 import type { SiteId } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
+import { SERVICES_FOUND } from "../../model/agents/agent.js";
 import { agentsAt } from "../../model/agents/lease.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../model/config.js";
 import type { Discovery, ServingSign } from "../../model/observation.js";
@@ -76,9 +78,12 @@ export class PrimaryDiscovery {
     const group = config === null ? undefined : findGroup(config, id);
     if (group === undefined) return [];
     return group.sites.flatMap(({ site }) =>
-      agentsAt(group, site).flatMap((agent) => {
-        const text = this.#detector.foundByAgent(agent, id);
-        return text === undefined ? [] : [{ site, text: `the host of agent ${agent} ${text}` }];
+      agentsAt(group, site).flatMap((agent): ServingSign | [] => {
+        const { found, running } = this.#detector.foundByAgent(agent, id);
+        if (found === undefined) return [];
+        const sign = { site, text: `the host of agent ${agent} ${found}` };
+        if (found === SERVICES_FOUND) return { ...sign, services: "only" };
+        return running === true ? { ...sign, services: "also" } : sign;
       }),
     );
   }

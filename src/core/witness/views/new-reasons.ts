@@ -8,7 +8,6 @@ import type { LogIndex } from "../../base/ids.js";
 import type { TargetKey } from "../../model/config.js";
 import { type GroupView, isSameOpinion, type Observation } from "../../model/observation.js";
 import type { WitnessRecord } from "../../model/state.js";
-import { withoutCounters, withoutLatestResults } from "../../model/status/legacy-text.js";
 
 const SCAN_EVERY_MS = 1000;
 /** New numbers have their own, slower pace, so that they do not delay new words. */
@@ -43,7 +42,7 @@ export class NewReasons {
         const { words, numbers } = FIRST_PAUSE_MS;
         const pace = known?.index === index ? known : { index, words: after(words), numbers: after(numbers) };
         this.#paces.set(seen.target, pace);
-        const text = withoutLatestResults(seen.evidence.text);
+        const { text } = seen.evidence;
         const change = changeOf(evidence.text, text);
         if (change === null || monoMs < pace[change].dueMs || due.length >= max) continue;
         pace[change] = after(2 * pace[change].pauseMs);
@@ -54,7 +53,6 @@ export class NewReasons {
 }
 
 function changeOf(before: string, after: string): Change | null {
-  const [one, other] = [withoutCounters(before), withoutCounters(after)];
-  if (one === other) return null;
-  return one.replace(/[\d.]+/g, "") === other.replace(/[\d.]+/g, "") ? "numbers" : "words";
+  if (before === after) return null;
+  return before.replace(/[\d.]+/g, "") === after.replace(/[\d.]+/g, "") ? "numbers" : "words";
 }

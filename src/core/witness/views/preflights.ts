@@ -197,7 +197,7 @@ export class PreflightSchedule {
       const text = this.#expiring.get(key)?.text;
       if (text === undefined) return [];
       const message = `${key}: ${text}`;
-      return [{ step: "precheck", site, stops: "nobody", code: SERVICE_CERTIFICATE, message }];
+      return [{ step: "precheck", site, stops: "nobody", target: key, code: SERVICE_CERTIFICATE, message }];
     };
     const bySite = sites.map(({ site, targets }) =>
       targets.flatMap((one) =>

@@ -6,11 +6,13 @@
  * stopped counts as stale no later than `viewTimeoutMs` after the last one, and never sooner than that after this
  * leader began to listen.
  */
+
 import type { WitnessId } from "../../base/ids.js";
 import { watchedOf } from "../../model/agents/lease.js";
 import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import type { Command } from "../../model/log/command.js";
+import { FIELDS_VERSION, logVersionOf } from "../../model/log/log-version.js";
 import {
   type Discovery,
   type GroupView,
@@ -308,7 +310,7 @@ function changes(
     const report = groups.get(group)?.preflights?.[0];
     const isNews =
       Object.hasOwn(state.groups, group) && !isSamePreflight(report, lookup(record.preflights ?? {}, group));
-    if (isNews) preflights.push({ ...(report ?? UNCHECKED), group });
+    if (isNews) preflights.push(loggable(state, { ...(report ?? UNCHECKED), group }));
     else if (differing.length === 0) unwritten.delete(group);
   }
   const { witness, abstaining } = header;
@@ -344,4 +346,9 @@ function observationsOf(record: WitnessRecord, group: GroupConfig): Record<Targe
     if (recorded !== undefined) observations[key] = recorded;
   }
   return observations;
+}
+
+function loggable(state: State, report: Preflight): Preflight {
+  if (logVersionOf(state) >= FIELDS_VERSION) return report;
+  return { ...report, faults: report.faults.map(({ target: _, ...fault }) => fault) };
 }

@@ -177,6 +177,7 @@ async function checkOwn(
   const lines = Object.entries(required)
     .filter(([name, value]) => variables[name] !== value)
     .map(([name, value]) => `\`${name} = ${name === "log_bin" ? "binlog" : value}\``);
+  server.hasSafeSettings = lines.length === 0;
   // Without a log, every position is 0 and every comparison succeeds.
   if (lines.length > 0)
     add(

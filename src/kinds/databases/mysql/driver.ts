@@ -65,6 +65,10 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     this.#upkeep = new Upkeep(this.#server);
   }
 
+  get isDurable(): boolean {
+    return this.#server.hasSafeSettings;
+  }
+
   override async read(): Promise<DataFacts> {
     const reading = super.read();
     const prompt = await withDeadline(reading, STUCK_MS, null);

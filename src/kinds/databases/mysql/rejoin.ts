@@ -1,13 +1,16 @@
 /** Makes this server a replica of the source: compare, keep what only it has, rebuild if need be, and follow. */
+
 import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
+import { tablesOf } from "../changed-rows.js";
 import type { Rejoin } from "../contract.js";
 import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { countShared, filesBeyond, hasReusedGtids } from "./binary-log.js";
+import { changedRows } from "./changed-rows.js";
 import { requireDistinct } from "./check.js";
 import { copy, markRebuilt } from "./copy.js";
 import type { Surplus } from "./dialect.js";
@@ -184,7 +187,8 @@ export class Rejoining {
     const [id, transactions] = [idOf(ranges, ino, birthtimeMs), count(ranges)];
     const note = `Transactions that only this site had: ${transactions}. To list them:\n${dialect.lister(ranges)} ${files.map((file) => basename(file)).join(" ")}`;
     const keptIn = await this.#kept.copy(id, files, note, signal);
-    await this.#kept.requireConsent({ id, transactions, keptIn }, this.#job);
+    const tables = tablesOf(await changedRows(this.#server, { ranges, files }, signal));
+    await this.#kept.requireConsent({ id, transactions, keptIn, ...tables }, this.#job);
   }
 
   async #flashBack(found: Surplus): Promise<string> {

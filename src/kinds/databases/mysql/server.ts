@@ -91,6 +91,8 @@ export function parseOptions(printed: string): Record<string, string> {
 }
 
 export class Server extends Service {
+  /** By the last check, it has the settings with which a crash loses no commit. */
+  hasSafeSettings = false;
   readonly dialect: Dialect;
   readonly config: MysqlConfig;
   readonly place: DatabasePlace;

@@ -2,11 +2,13 @@
 
 import type { SiteId } from "../../../core/base/ids.js";
 import { DISCARD_MAX } from "../../../core/model/database/data.js";
+import { type ChangedRows, tablesOf } from "../changed-rows.js";
 import type { Rejoin } from "../contract.js";
 import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
+import { changedRelations, withNames } from "./changed-rows.js";
 import { compare, type Source, type Surplus, type Verdict, verdictOn } from "./compare.js";
 import { keepData } from "./old-data.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
@@ -37,8 +39,20 @@ export function rejoin(
   const { from } = job;
   return server.remote(server.address(from), async (session) => {
     const hasDatabase = (await server.contents()) === "database";
+    const kept = new Kept(server.place);
+    let relations: ChangedRows = [];
+    // Only the running server knows the tables' names.
+    const nameTables = async (): Promise<void> => {
+      const last = relations.length === 0 ? null : await kept.last();
+      if (last !== null)
+        await kept.record({ ...last, ...tablesOf(await withNames(server, relations, signal)) });
+    };
     const startAndFail = async (error: Error): Promise<never> => {
-      if (hasDatabase) await server.startReadOnly(signal).catch(() => {});
+      if (hasDatabase)
+        await server
+          .startReadOnly(signal)
+          .then(nameTables)
+          .catch(() => {});
       throw error;
     };
     const source = await readSource(server, from, session, signal).catch(startAndFail);
@@ -50,7 +64,6 @@ export function rejoin(
       ? await evaluate(server, source, signal)
       : verdictOn({ facts: { log: "none" } });
 
-    const kept = new Kept(server.place);
     const last = await kept.last();
     let keep: Parameters<Rebuild["copy"]>[1] = null;
     if (surplus !== undefined) {
@@ -59,7 +72,12 @@ export function rejoin(
       const transactions = surplus.transactions ?? (last?.id === id ? last.transactions : null);
       const keptIn = transactions === null ? server.config.data : await keepLog(server, surplus, signal);
       const limit = job.isCovered ? await mostWaiting(server, session, signal) : DISCARD_MAX;
-      await kept.requireConsent({ id, transactions, keptIn }, job, limit).catch(startAndFail);
+      const tables = last?.id === id ? last.tables : undefined;
+      if (tables === undefined && transactions !== null)
+        relations = await changedRelations(server, surplus, signal);
+      await kept
+        .requireConsent({ id, transactions, keptIn, ...(tables && { tables }) }, job, limit)
+        .catch(startAndFail);
       if (transactions === null) keep = () => keepDatabase(server, kept, id, signal);
     } else if (last?.isWaiting) await kept.record(null);
 
@@ -75,6 +93,7 @@ export function rejoin(
       report("replaying the log");
     }
     await follow(server, from, source, signal);
+    await nameTables().catch(() => {});
     await server.removeOldData();
     const how = way === "follow" ? "" : `, after a ${failure === null ? way : `copy (${failure})`}`;
     return { how };

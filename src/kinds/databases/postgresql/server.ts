@@ -76,7 +76,7 @@ export class Server extends Installation {
   AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))`;
   }
 
-  local({ onlyReads = false } = {}): Session {
+  local({ onlyReads = false, database = "postgres" } = {}): Session {
     return new Session("PostgreSQL", this, async () => {
       const file = await readPidFile(this);
       const { pid, host, port, status } = file;
@@ -94,7 +94,7 @@ export class Server extends Installation {
       await this.loadSecurity().catch(() => {});
       return {
         onlyReads,
-        conninfo: `host=${quoted(host)} port=${port} dbname=postgres connect_timeout=3`,
+        conninfo: `host=${quoted(host)} port=${port} dbname=${quoted(database)} connect_timeout=3`,
         // A stale pid file may lead to another server. \gset fails unless there is one row.
         first: `SET log_statement = none; SET log_min_duration_statement = -1; SELECT 1 AS ours WHERE split_part(pg_read_file('postmaster.pid'), chr(10), 1) = '${pid}' \\gset\n`,
       };

@@ -4,7 +4,6 @@
  */
 
 import type { StepOutcome } from "../../../core/model/state.js";
-import { countCaveat } from "../../../core/model/status/legacy-text.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
 import { done, failed, unknown } from "../../../io/outcome.js";
@@ -49,7 +48,7 @@ export async function drainByAgents(
   const until = Deadline.in(drain.timeoutMs);
   return askEach(route, context, ask, "drain", drain.timeoutMs + LAST_COUNT_MS, ({ sessions, message }) => {
     // The agent says so if it had to count more than the balancer's own sessions.
-    const left = `${sessions} sessions are left${countCaveat(message)}`;
+    const left = `${sessions} sessions are left (${message})`;
     if (sessions <= drain.sessions) return done(`drained: ${left}`);
     return until.leftMs === 0 ? done(`draining timed out: ${left}`) : null;
   });

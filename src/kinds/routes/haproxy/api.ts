@@ -243,7 +243,7 @@ function exchange(address: string, line: string, isChange: boolean, budget: Budg
     };
     const timer = setTimeout(() => {
       const what = socket === null ? "could not be reached" : "did not answer";
-      fail("haproxy_timeout", `${what} within ${Math.round(budget.timeoutMs)} ms`);
+      fail("haproxy_timeout", `${what} in time`);
     }, budget.timeoutMs);
     budget.signal.addEventListener("abort", onAbort, { once: true });
     const converse = (connected: Socket): void => {

@@ -180,7 +180,7 @@ function outcomeWithoutUpdate(
   switch (verdict.kind) {
     case "already":
       return done(
-        `nothing to change: the names already point to ${order.mark.site} (epoch ${order.mark.epoch})`,
+        `nothing to change: the names already point to ${order.mark.site}`,
         describeChange(order, states, server),
       );
     case "stale":

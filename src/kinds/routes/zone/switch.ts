@@ -352,5 +352,5 @@ export function buildUpdate(order: Switch, states: readonly NameState[]): DnsUpd
 /** "2 names point to b (epoch 42)". */
 export function describeSwitch({ names, mark }: Switch): string {
   const count = names.length === 1 ? "1 name points" : `${names.length} names point`;
-  return `${count} to ${mark.site} (epoch ${mark.epoch})`;
+  return `${count} to ${mark.site}`;
 }

@@ -121,6 +121,8 @@ const claim = message<AgentGroupReport>({
   opened: optional(message<GateChange>(gateChange)),
   shut: optional(message<GateChange>(gateChange)),
   looks: optional(count),
+  unit: optional(text),
+  isIndirect: optional(flag),
   ports: optional(
     message<ReportedPorts>({ named: entries, assumed: entries, open: entries, allow: entries }),
   ),

@@ -1,4 +1,5 @@
 /** Configuration messages between witnesses: changes that a follower forwards to the leader, and trials. */
+
 import { deflateSync, inflateSync } from "node:zlib";
 import { memoize } from "../../../core/base/memoize.js";
 import type { ClusterConfig } from "../../../core/model/config.js";
@@ -24,6 +25,7 @@ import {
   FieldError,
   list,
   message,
+  missingIfEmpty,
   nullable,
   oneOf,
   optional,
@@ -86,7 +88,13 @@ export const trialRequest = message<Omit<TrialRequest, "kind">>({
 });
 
 const findings = list(
-  message<TrialFinding>({ subject: text, outcome: oneOf(TRIAL_OUTCOMES), text }),
+  message<TrialFinding>({
+    subject: text,
+    outcome: oneOf(TRIAL_OUTCOMES),
+    text,
+    secrets: missingIfEmpty(list(text, TRIAL_FINDINGS_MAX)),
+    localFile: optional(text),
+  }),
   TRIAL_FINDINGS_MAX,
 );
 

@@ -70,6 +70,7 @@ const facts = message<Omit<DataClaim["facts"], "impostors">>({
   problem: optional(text),
   member: optional(oneOf(MEMBER_STATES)),
   whyAsynchronous: optional(text),
+  isDurable: optional(flag),
   startsWritable: optional(flag),
   followers: missingIfEmpty(followers),
   waitsFor: missingIfEmpty(sites),
@@ -82,7 +83,13 @@ const facts = message<Omit<DataClaim["facts"], "impostors">>({
   progress: optional(text),
   disk: optional(message<DiskProblem>({ why: text, hasFailed: flag })),
   diverged: optional(
-    message<Diverged>({ id: text, transactions: nullable(count), keptIn: text, isWaiting: flag }),
+    message<Diverged>({
+      id: text,
+      transactions: nullable(count),
+      keptIn: text,
+      isWaiting: flag,
+      tables: optional(text),
+    }),
   ),
 });
 

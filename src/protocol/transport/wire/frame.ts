@@ -5,6 +5,7 @@
  * reason for refusing it. A frame with too many fields is refused before protobuf unpacks it, because two bytes on the
  * wire can cost two hundred in memory.
  */
+
 import { nodeId } from "../../../core/base/ids.js";
 import { memoize } from "../../../core/base/memoize.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
@@ -15,6 +16,7 @@ import {
   type NotifyCommand,
 } from "../../../core/model/notify.js";
 import { PROBE_AGAIN_MAX } from "../../../core/model/observation.js";
+import { OUTAGE_STARTS_MAX, type OutageStart } from "../../../core/model/status/move-outage.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
 import { MEMBERS_REPORT_BYTES_MAX } from "../../../io/limits/peers.js";
 import {
@@ -180,6 +182,12 @@ const peerMessage = union<PeerMessage>(
     view_part: only("part", viewPart),
     view_request: only("request", viewRequest),
     probe_again: message<Of<"probe_again">>({ targets: list(name, PROBE_AGAIN_MAX) }),
+    outage_starts: message<Of<"outage_starts">>({
+      starts: list(
+        message<OutageStart>({ group: name, planAtMs: count, beforeMs: count, leaderlessMs: count }),
+        OUTAGE_STARTS_MAX,
+      ),
+    }),
     beats: message<Of<"beats">>({ ages: list(message<BeatAge>({ name, ageMs: count }), BEAT_AGES_MAX) }),
     roll_call: message<object>({}),
     roll_call_answer: message<Of<"roll_call_answer">>({

@@ -56,7 +56,10 @@ const unheardSite = message<UnheardSite>({ group: name, site, since: site });
 
 const look = message<Discovery>({
   group: name,
-  signs: list(message<ServingSign>({ site, text }), OBSERVATIONS_MAX),
+  signs: list(
+    message<ServingSign>({ site, text, services: optional(oneOf(["only", "also"])) }),
+    OBSERVATIONS_MAX,
+  ),
   problem: text,
 });
 
@@ -76,6 +79,7 @@ const preflight = message<Preflight>({
       stops: oneOf(FAULT_SCOPES),
       stopsPlannedMove: trueOrAbsent,
       isMisdirected: trueOrAbsent,
+      target: optional(name),
       code: text,
       message: text,
     }),

@@ -105,7 +105,7 @@ test("a site that lacks only its agent is worth waiting for, and one whose servi
     for (const witness of W) log.must({ kind: "observe", witness, abstaining: false, observations });
     const { state, nowMs } = log;
     const refusal = previewPlan(state, state.witnesses, nowMs, { group: "shop", to: B })?.refusal;
-    assert.match(refusal?.message ?? "", /^site b is (down|neither)/);
+    assert.match(refusal?.message ?? "", /^site b is (down|not known)/);
     return refusal?.remedy;
   };
   assert.deepEqual(

@@ -1,4 +1,5 @@
 /** What a witness says about a failsafe that needs an upgrade, or agents that it does not hear. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex } from "../../../../src/core/base/ids.js";
@@ -9,7 +10,7 @@ import { allWatched } from "../../../../src/core/model/agents/lease.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import { hasProblem } from "../../../../src/core/model/status/diagnose.js";
 import { reportOf } from "../../../../src/core/witness/status/report.js";
-import { groupFindings } from "../../../../src/text/findings.js";
+import { groupFindings } from "../../../text/problem-lines.js";
 import { config, decideCommand, group, runToEnd, started, W } from "../../model/fixture.js";
 
 const FLOOR = { epoch: epoch(1), index: logIndex(9) };

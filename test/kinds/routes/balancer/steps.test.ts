@@ -13,5 +13,5 @@ test("a drain passes on the agent's warning about its count", async () => {
   const message = "nginx takes no new sessions; but the agent cannot tell";
   const answer = { code: "ok", message, changed: true, sessions: 0 };
   const outcome = await drainByAgents(route, context, async () => ({ answer, isSent: true }));
-  assert.match(outcome.message, /0 sessions are left; but the agent cannot tell$/);
+  assert.match(outcome.message, /0 sessions are left \(.*; but the agent cannot tell\)$/);
 });

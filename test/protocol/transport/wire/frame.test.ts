@@ -218,6 +218,12 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ kind: fc.constant("superseded"), node: count.map(nodeId) }),
   fc.record({ kind: fc.constant("probe_again"), targets: fc.array(name, { maxLength: 3 }) }),
   fc.record({
+    kind: fc.constant("outage_starts"),
+    starts: fc.array(fc.record({ group: name, planAtMs: count, beforeMs: count, leaderlessMs: count }), {
+      maxLength: 3,
+    }),
+  }),
+  fc.record({
     kind: fc.constant("beats"),
     ages: fc.array(fc.record({ name, ageMs: count }), { maxLength: 3 }),
   }),
@@ -495,6 +501,8 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
       return assert.ok(isCount(body.message.node));
     case "probe_again":
       return assert.ok(body.message.targets.every((target) => typeof target === "string" && target !== ""));
+    case "outage_starts":
+      return assert.ok(body.message.starts.every(({ group, beforeMs }) => group !== "" && isCount(beforeMs)));
     case "beats":
       return assert.ok(body.message.ages.every(({ name, ageMs }) => name !== "" && isCount(ageMs)));
     case "view_request":
