@@ -154,7 +154,7 @@ test("history --moves prints each move with its steps, and as JSON loses no fiel
   assert.deepEqual(JSON.parse(json.stdout), MOVE);
   assert.match(
     text.stdout,
-    /^2026-07-02 03:04:05Z {2}switchover paris → lyon, epoch 7, by ann: rolled back after 2.5 s\n/,
+    /^2026-07-02 03:04:05Z {2}switchover paris → lyon, by ann: rolled back after 2.5 s\n/,
   );
   assert.match(
     text.stdout,

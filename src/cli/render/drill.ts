@@ -131,7 +131,7 @@ export function formatGroupState(group: string, home: string, state: GroupState 
       : [];
   if (status !== "held" || state.plan?.status === "failed")
     return [
-      `The last switch of ${group} failed, so clients may be without service; ${status === "held" ? `${site} holds the ticket` : "no site is primary"}. To see why: pointsman explain ${group}`,
+      `The last switch of ${group} failed, so clients may be without service; ${status === "held" ? `${site} is primary` : "no site is primary"}. To see why: pointsman explain ${group}`,
       `When that is repaired, to move it back: ${back}`,
       ...hold,
     ];

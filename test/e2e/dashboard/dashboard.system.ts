@@ -359,7 +359,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await sees(/^w-. saw api at a down/);
     const text = (await printed).stdout.split("\n\n").at(-1) ?? "";
     const [, instant, took] =
-      /^(.{19})Z {2}failover a → b, epoch 2, by policy: done in (.*)$/m.exec(text) ?? assert.fail(text);
+      /^(.{19})Z {2}failover a → b, by policy: done in (.*)$/m.exec(text) ?? assert.fail(text);
     assert.equal(
       await page.locator("h1").allTextContents().then(String),
       `shop, failover from a to b: done in ${took}`,
