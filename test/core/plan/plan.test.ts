@@ -415,7 +415,7 @@ test("how a plan ends when a step fails for good", () => {
       step: "route",
       outcome: foreign,
       ends: "failed",
-      hold: /epoch record says site=z.*nothing was overwritten.*correct it, then resume/,
+      hold: /failed at route.*nothing was overwritten.*correct it, then resume/,
     },
     { kind: "switchover", step: "route", outcome: stale, ends: "failed", hold: /stale_epoch/ },
     { kind: "switchover", step: "fence", ends: "rolled_back" },

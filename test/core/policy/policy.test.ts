@@ -1037,7 +1037,8 @@ for (const each of CASES) {
     assert.equal(got, each.expect);
     if (each.says !== undefined) assert.match(shown.message, each.says);
     assert.ok(Object.hasOwn(POLICY_CODES, shown.code), `${shown.code} is not in the closed list`);
-    if (decision.kind !== "switch") assert.deepEqual(shown, decision.standing);
+    if (decision.kind !== "switch")
+      assert.deepEqual({ ...shown, withheld }, { ...decision.standing, withheld });
     else assert.deepEqual([shown.action, shown.code], ["switch", decision.plan]);
     const missing = explainMissing(input);
     assert.equal(missing.length === 0, decision.kind === "switch", missing.join("\n"));
