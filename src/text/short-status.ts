@@ -11,10 +11,10 @@ import { lastLed, renderNextSteps } from "./leaderless.js";
 import { nextSetupStep, observedOf, WITNESSES_MIN } from "./observing.js";
 import { FEW_GROUPS, worstFirst } from "./overview.js";
 import { isTroubled, problemsOf } from "./problems/find.js";
-import { isFault, isRoot, type Problem } from "./problems/problem.js";
-import { describeProblem, remedyOf } from "./problems/wording.js";
+import { allOf, isFault, isRoot, type Problem } from "./problems/problem.js";
+import { briefOf, describeProblem, remedyOf } from "./problems/wording.js";
 import { formatExpected } from "./readiness.js";
-import { isLed, isServed } from "./service.js";
+import { isLed, isServed, unservedOf } from "./service.js";
 import {
   formatPrimary,
   groupFields,
@@ -119,25 +119,32 @@ function groupLines(
   if (!hasLeader) return [head, ...indent(leaderlessLines(report, status, paint), 2)];
   const shown = problems.filter((one) => isRoot(one) && !isSaidElsewhere(one, status));
   // What keeps the group from failing over is said with its cause, unless an obstacle has a line of its own.
-  const obstacles = problems.filter(({ code }) => code === "not_ready");
+  const obstacles = allOf(problems, "not_ready");
   const blocker = observedOf(report) !== null || obstacles.some(isRoot) ? undefined : obstacles[0]?.causedBy;
-  const needsRepair = blocker !== undefined && remedyOf(blocker, status.clusterTimeMs) !== null;
-  const label = report.readiness.state === "pending" && !needsRepair ? "not ready yet" : "NOT READY";
-  const lines = shown.flatMap((one) => {
-    const key = sharedKey(one);
-    const earlier = key === null ? undefined : said.get(key);
-    if (key !== null && earlier === undefined) said.set(key, group.id);
-    return [
-      earlier === undefined ? problemLine(one, status, paint) : paint.yellow(`! the same as for ${earlier}`),
-      ...(one === blocker && !said.has(`${NO_STANDBY} ${group.id}`)
-        ? [
-            paint.yellow(
-              `${label}: ${group.id} cannot fail over until that is ${needsRepair ? "put right" : "over"}`,
-            ),
-          ]
-        : []),
-    ];
-  });
+  const nowMs = status.clusterTimeMs;
+  const consequence =
+    blocker === undefined || said.has(`${NO_STANDBY} ${group.id}`)
+      ? []
+      : [paint.yellow(describeBlocked(report, blocker, obstacles, nowMs))];
+  const lines = [
+    // The headline has the outage, but not its remedy.
+    ...problems
+      .filter((one) => one.code === "not_served" && isRoot(one) && !shown.includes(one))
+      .flatMap((one) => remedyOf(one, nowMs) ?? [])
+      .map((remedy) => paint.red(`! ${remedy}`)),
+    ...shown.flatMap((one) => {
+      const key = sharedKey(one);
+      const earlier = key === null ? undefined : said.get(key);
+      if (key !== null && earlier === undefined) said.set(key, group.id);
+      return [
+        earlier === undefined
+          ? problemLine(one, status, paint)
+          : paint.yellow(`! ${briefOf(one, nowMs)}, as for ${earlier}`),
+        ...(one === blocker ? consequence : []),
+      ];
+    }),
+    ...(blocker?.report === null ? consequence : []),
+  ];
   const observed = observedOf(report);
   if (observed === null) return [head, ...indent(withReadiness([...new Set(lines)], report, problems), 2)];
   const blocks = problems.some(({ code }) => code === "agent_blocks");
@@ -145,6 +152,22 @@ function groupLines(
     head,
     ...indent([`${blocks ? "only observes" : "changes nothing"}; ${observed.outlook}`, ...new Set(lines)], 2),
   ];
+}
+
+/** What follows from the `blocker`, which is in the line above, or among the cluster's lines. */
+function describeBlocked(
+  { group, readiness }: GroupReport,
+  blocker: Problem,
+  obstacles: readonly Problem<"not_ready">[],
+  nowMs: number,
+): string {
+  const passes = readiness.state === "pending" && remedyOf(blocker, nowMs) === null;
+  const effect = obstacles.every(({ facts }) => facts.code === "no_majority")
+    ? "might not survive the loss of a site"
+    : "cannot fail over";
+  const until =
+    blocker.report === null ? "all witnesses are back" : `that is ${passes ? "over" : "put right"}`;
+  return `${passes ? "not ready yet" : "NOT READY"}: ${group.id} ${effect} until ${until}`;
 }
 
 /** The headline has the first group's outage. An observed group's first lines and next step say what it lacks. */
@@ -199,7 +222,11 @@ function leaderlessLines(report: GroupReport, status: StatusReport, paint: Paint
           `${site} ${opinion === "down" ? "DOWN" : opinion} (${text})`,
         ),
   );
-  const data = dataPoints(report).filter(({ tone, isOfLink }) => tone === "care" && !isOfLink);
+  // Before a takeover, people must know what it may lose.
+  const isAtRisk = unservedOf(report, status) !== null;
+  const data = dataPoints(report).filter(
+    ({ tone, isOfLink }, at) => (tone === "care" && !isOfLink) || (at === 0 && tone !== "fine" && isAtRisk),
+  );
   return [
     ...(seen.length === 0 ? [] : [`${status.witness} sees now: ${seen.join(", ")}`]),
     ...(report.failsafe?.state === "unavailable" ? failsafeLines(report, status, paint) : []),

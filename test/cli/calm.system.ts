@@ -28,7 +28,7 @@ test("a lost site is described once, and its database is not called writable", a
   world.network.impose("site a", ANYWHERE, { cut: true });
   world.run(20_000);
   const text = await printed("status");
-  for (const fact of ["site a is lost", "the same as for shop"])
+  for (const fact of ["site a is lost", "site a does not answer, as for shop"])
     assert.equal(text.split(fact).length, 2, `${fact} in\n${text}`);
   assert.ok(text.trimEnd().split("\n").length <= 9, text);
   assert.match(await printed("explain shop"), /NOT SYNCHRONOUS now: only b has the newest writes/);
@@ -46,7 +46,7 @@ test("a lost site is described once, although each group has agents of its own",
   world.network.impose("site a", ANYWHERE, { cut: true });
   world.run(20_000);
   const text = await printed("status");
-  assert.match(text, /site a is lost.*\nGROUP .*\n +! the same as for shop\n/);
+  assert.match(text, /site a is lost.*\nGROUP .*\n +! site a does not answer, as for shop\n/);
 });
 
 test("a standby that `enable` has yet to copy is a step of the setup, not a fault", async (context) => {

@@ -112,7 +112,8 @@ test("a primary that writes alone does not look synchronous, nor its dead standb
   assert.match(await printed("plan shop --to b"), /confirm that b has every write.*commit a test write/s);
   standby.powerOff();
   world.run(20_000);
-  assert.match(await printed("status"), /NOT SYNCHRONOUS now: only a has the newest writes/);
+  assert.doesNotMatch(await printed("status"), /loses no acknowledged write/);
+  assert.match(await printed("explain shop"), /NOT SYNCHRONOUS now: only a has the newest writes/);
   assert.match(await printed("status -v"), /b: no report for 2\d s; its last role was standby/);
   assert.deepEqual([metric("synced", "b"), metric("behind_bytes", "b")], [0, undefined]);
   assert.match(notes(), /not ready for a failover/);

@@ -11,6 +11,7 @@ import type { Move } from "../../src/core/model/move.js";
 import { hasProblem } from "../../src/core/model/status/diagnose.js";
 import { ensureFiltered, matchesGlob } from "../../src/core/model/status/status-filter.js";
 import { overviewOf } from "../../src/text/overview.js";
+import { alarmsOf, problemsOf } from "../../src/text/problems/find.js";
 import { renderOverview } from "../../src/text/status.js";
 import { checkStatus, findingsOf } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
@@ -103,7 +104,7 @@ test("status counts the groups and shows those that are not fine, the worst firs
   const text = await ask("status");
   assert.match(text.stdout, /^groups {4}297 fine, 3 not\nprimary {3}299 groups: lyon; mail: paris\n/);
   assert.deepEqual(text.stdout.match(/^GROUP \S+/gm), ["GROUP broken", "GROUP shop", "GROUP held"]);
-  assert.match(text.stdout, /^ {2}db at paris: DOWN .*refused.*\(w1\)/m, "with the evidence");
+  assert.match(text.stdout, /^ {2}! check db at paris: DOWN .*refused.*\(w1\)/m, "with the evidence");
   assert.deepEqual(
     backend.requests.map((request) => request.kind === "status" && request.filter),
     [{ briefAbove: 10 }, { groups: ["broken", "shop", "held"] }],
@@ -211,7 +212,10 @@ test("whatever --check finds is a problem, and it finds the same in a brief answ
     const whole = statusOf([fine("other"), report]);
     const brief = ensureFiltered(whole, { problems: true, briefAbove: 0 });
     assert.notDeepEqual(findingsOf(whole), []);
-    assert.deepEqual(findingsOf(brief), findingsOf(whole));
+    // A brief answer lacks each witness's own words.
+    const found = (status: StatusReport) =>
+      alarmsOf(problemsOf(status)).map(({ code, severity }) => [code, severity]);
+    assert.deepEqual(found(brief), found(whole));
     assert.ok(brief.groups.length === 1 && brief.groups.every(hasProblem));
   }
   assert.equal(

@@ -49,7 +49,7 @@ test("the field decides, whatever the sentence says, and only for the name's own
   );
   world.run(8000);
   assert.match(await printed("status shop --check"), /CRITICAL: shop: reworded/);
-  assert.match(await printed("status mail --check"), /WARNING: mail: not ready.*reworded/);
+  assert.match(await printed("status mail --check"), /WARNING: mail: NOT READY.*reworded/);
 });
 
 test("a name that another cluster manages is distinguished from one that no cluster does", () => {

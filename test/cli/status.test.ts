@@ -32,7 +32,7 @@ test("a hold, a lost witness, a dead standby and a lost leader are each named on
   world.run(8000);
   const text = await printed("status");
   saysOnce(text, /repair/, /pointsman resume shop/, /w-c has been silent|w-c is stale|nothing from w-c/);
-  saysOnce(text, /b is down|b-1 at b has been silent/, /no_majority/);
+  saysOnce(text, /b is down|b-1 at b has been silent/, /NOT READY/);
   world.crash(world.process("w-a"));
   world.run(12_000);
   saysOnce(await printed("status"), /NO LEADER|no leader/, /hears nothing/, /What to do/, /root: repair/);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leads } from "../../sim/world.js";
+import { siteId } from "../../src/core/base/ids.js";
 import { renderShortStatus } from "../../src/text/short-status.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { cluster } from "../cli/simulated-cluster.js";
@@ -116,4 +117,71 @@ test("an inactive unit is to be started, before anything moves", async (context)
   const screen = renderShortStatus(status, status, PLAIN);
   context.diagnostic(screen);
   assert.match(screen, /run `systemctl start 'wp cron.timer'`.*pointsman resume/s);
+});
+
+const breakReplication = ({ hosts }: Scene) => hosts.databases("shop")[1]?.ailments.add("broken");
+const failOptional = (site: string) => (scene: Scene) =>
+  scene.world.outside.set(`shop/${site}/db`, "refused");
+const cutTieBreaker = ({ world }: Scene): void => {
+  world.network.impose("w-c", "site b", { cut: true });
+  world.network.impose("site b", "w-c", { cut: true });
+  for (const check of ["web", "api", "db"]) world.outside.set(`shop/b/${check}`, "silent", "w-c");
+};
+
+const COINCIDENCES: Record<string, readonly [(scene: Scene) => unknown, (scene: Scene) => unknown, RegExp]> =
+  {
+    "an optional check, and broken replication": [failOptional("a"), breakReplication, /NOT STREAMING/],
+    "one witness's bad route, and broken replication": [cutTieBreaker, breakReplication, /NOT STREAMING/],
+    "an optional check, and a full disk": [
+      failOptional("b"),
+      (scene) => fillDisk(scene, 1),
+      /its disk is full\. On the database's host at b, .*\n +NOT READY/,
+    ],
+    "a wrong setting, and a lost site": [
+      ({ world }) =>
+        world.outside.faults.set("shop", [
+          {
+            step: "promote",
+            site: siteId("a"),
+            stops: "nobody",
+            code: "database_setup",
+            message: "fsync is off",
+          },
+        ]),
+      (scene) => loseSite(scene, "b"),
+      /fsync is off/,
+    ],
+  };
+
+for (const [name, [first, second, hidden]] of Object.entries(COINCIDENCES))
+  test(`neither hides the other: ${name}`, async (context) => {
+    const scene = await cluster(context, { dataLoss: "none", client: true });
+    first(scene);
+    scene.world.run(8000);
+    second(scene);
+    scene.world.run(12_000);
+    scene.turnTo("w-a");
+    assert.match(await scene.printed("status"), hidden);
+  });
+
+test("an outage that causes no failover has its remedy", async (context) => {
+  const scene = await cluster(context, { dataLoss: "none", oneCheck: true });
+  scene.hosts.databases("shop")[0]?.ailments.add("refusing");
+  scene.world.run(15_000);
+  for (const line of ["status", "explain shop"])
+    assert.match(await scene.printed(line), /NOT SERVED.*Repair the primary's database, or switch over/s);
+});
+
+test("a silent witness is the cause of a missing majority", async (context) => {
+  const scene = await cluster(context, { oneCheck: true });
+  scene.world.crash(scene.world.process("w-c"));
+  scene.world.run(15_000);
+  assert.match(
+    await scene.printed("status"),
+    /NOT READY: shop might not survive the loss of a site.*w-c has been/s,
+  );
+  assert.match(
+    await scene.printed("status --check"),
+    /^POINTSMAN WARNING: witness w-c has been silent[^(]*$/,
+  );
 });

@@ -18,7 +18,7 @@ import {
   problem,
   surroundingsOf,
 } from "../../text/problems/problem.js";
-import { lineOf } from "../../text/problems/wording.js";
+import { describeProblem, lineOf } from "../../text/problems/wording.js";
 import { renderReach } from "../../text/reach.js";
 import { renderOutage, renderReadiness } from "../../text/readiness.js";
 import { renderRecords } from "../../text/record.js";
@@ -75,7 +75,9 @@ export function renderExplanation(
   const forecast = renderReadiness({ ...readiness, warnings: [] }, paint, standing.message);
   const isShown = group.plan !== null && (isVerbose || group.plan.status !== "done");
   return [
-    ...(unserved === null ? [] : [paint.red(`${group.id} is ${unserved.verdict}: ${unserved.evidence}`), ""]),
+    ...(unserved === null
+      ? []
+      : [paint.red(describeProblem(problem("not_served", "critical", unserved, report))), ""]),
     fields.join("   "),
     ...clientLines(report, paint),
     ...(report.ownProbes === undefined

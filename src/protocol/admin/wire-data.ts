@@ -1,7 +1,8 @@
 /** A group's databases, as messages in proto/pointsman/v1/admin.proto. */
+
 import { siteId } from "../../core/base/ids.js";
 import type { DataReport } from "../../core/model/admin.js";
-import type { DataLoss, Diverged, SiteData } from "../../core/model/database/data.js";
+import type { DataLoss, DiskProblem, Diverged, SiteData } from "../../core/model/database/data.js";
 import {
   branded,
   count,
@@ -45,7 +46,6 @@ type Internal =
   | "isStartRefused"
   | "hasCrashed"
   | "isSilent"
-  | "disk"
   | "isDurable"
   | "whyAsynchronous";
 
@@ -62,6 +62,7 @@ const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   applyMs: optional(millis),
   blockingReader: optional(string),
   progress: optional(string),
+  disk: optional(message<DiskProblem>({ why: string, hasFailed: flag })),
   diverged: optional(
     message<Diverged>({
       id: string,

@@ -5,10 +5,8 @@ import { SEVERITIES } from "../../core/model/status/condition.js";
 import { observedSite } from "../../core/model/status/diagnose.js";
 import { DISK_FAULT, type Obstacle } from "../../core/model/status/readiness.js";
 import { isOutOfReach } from "../../core/model/step.js";
-import { allOf, type Problem } from "./problem.js";
+import { allOf, isRoot, type Problem } from "./problem.js";
 
-/** The warnings that an agent gives when it cannot reach another site's database. */
-const OF_REPLICATION = ["database_setup", "data_job_failed"];
 /** The obstacles and warnings that follow from a silent agent or a site that is not seen. */
 const OF_SILENCE = ["failsafe_unavailable", "promise_unheard", "standby_unseen"];
 
@@ -33,6 +31,7 @@ export function causeInGroup(
   const { group, standing, clients } = report;
   const first = (code: Problem["code"]): Problem | undefined => all.find((other) => other.code === code);
   const [cut] = allOf(all, "link_cut");
+  const serving = observedSite(report) ?? group.ticket.site;
   const lostAt = (site?: string | null): Problem | undefined =>
     allOf(all, "site_lost").find(({ facts }) => facts.site === site);
   const hostAt = (site?: string | null): Problem | undefined =>
@@ -42,11 +41,23 @@ export function causeInGroup(
   const downAt = (site?: string | null): Problem | undefined =>
     hostAt(site) ??
     silentAt(site) ??
-    allOf(all, "check_fails").find(({ facts }) => facts.site === site && facts.verdict !== "up");
+    allOf(all, "check_fails").find(
+      ({ facts }) =>
+        facts.site === site &&
+        facts.verdict !== "up" &&
+        (facts.isRequired || (facts.isForPromotion && site !== serving)),
+    );
   const dataAt = (site: string): Problem | undefined =>
     allOf(all, "rejoin_waits").find(({ facts }) => facts.site === site) ??
     allOf(all, "database").find(({ facts }) => facts.site === site && facts.tone !== "fine");
-  const serving = observedSite(report) ?? group.ticket.site;
+  /** What keeps the site from reaching the serving one. One witness's bad route does not. */
+  const partedFrom = (site?: string): Problem | undefined => {
+    const ends =
+      site === undefined || site === serving ? report.sites.map((one) => one.site) : [site, serving];
+    if (ends.length > 2) return lostAt(serving);
+    const isBetween = cut?.facts.isMutual && cut.facts.sites.every((one) => ends.includes(one));
+    return ends.map(lostAt).find(Boolean) ?? (isBetween ? cut : undefined);
+  };
   const standbys = report.sites.map(({ site }) => site).filter((site) => site !== serving);
   const whyNoStandby = (): Problem | undefined => {
     const causes = standbys.map(
@@ -60,22 +71,19 @@ export function causeInGroup(
   const moving = first("switch_running") ?? first("about_to_move");
 
   const ofObstacle = ({ code, witnesses }: Obstacle, isWarning: boolean): Problem | undefined => {
-    const unreached = first("site_lost") ?? cut;
     if (code === "no_candidate") return whyNoStandby();
     if (code === "no_majority")
       return (
         allOf(all, "warning").find(({ facts }) => facts.code === DISK_FAULT) ??
         allOf(all, "site_lost").find(({ facts }) => facts.silent.length > 0)
       );
-    if (OF_SILENCE.includes(code)) return unreached ?? standbys.map(downAt).find(Boolean);
-    if (!isWarning) return undefined;
-    if (OF_REPLICATION.includes(code))
+    if (OF_SILENCE.includes(code))
       return (
-        unreached ??
-        (code === "data_job_failed"
-          ? allOf(all, "database").find(({ facts }) => facts.hasFailedRejoin)
-          : undefined)
+        first("site_lost") ?? standbys.map(partedFrom).find(Boolean) ?? standbys.map(downAt).find(Boolean)
       );
+    if (!isWarning) return undefined;
+    if (code === "data_job_failed")
+      return allOf(all, "database").find(({ facts }) => facts.hasFailedRejoin) ?? partedFrom();
     const isAcrossCut =
       cut !== undefined && witnesses.every((witness) => cut.facts.witnesses.includes(witness));
     return isOutOfReach({ code }) ? (first("site_lost") ?? (isAcrossCut ? cut : undefined)) : undefined;
@@ -93,10 +101,10 @@ export function causeInGroup(
     }
     case "database": {
       const { site, isOfLink } = one.facts;
-      if (site === undefined) return isOfLink ? (whyNoStandby() ?? cut) : undefined;
+      if (site === undefined) return isOfLink ? (whyNoStandby() ?? partedFrom()) : undefined;
       return one.facts.tone === "fine"
         ? undefined
-        : (hostAt(site) ?? silentAt(site) ?? (isOfLink ? (cut ?? downAt(serving)) : undefined));
+        : (hostAt(site) ?? silentAt(site) ?? (isOfLink ? (partedFrom(site) ?? downAt(serving)) : undefined));
     }
     case "not_served":
     case "not_known_served":
@@ -115,10 +123,12 @@ export function causeInGroup(
         moving ?? (one.code === "no_primary" ? (first("switch_failed") ?? first("not_moving")) : undefined)
       );
     case "not_moving":
-      if (standing.code === "hold_blocks" && standing.withheld !== undefined) return first("on_hold");
-      if (standing.code === "hold_blocks" && group.plan?.status === "failed") return first("switch_failed");
+      if (standing.code === "hold_blocks")
+        return first(
+          standing.withheld === undefined && group.plan?.status === "failed" ? "switch_failed" : "on_hold",
+        );
       if (standing.code === "primary_silent") return first("agents_unaccounted");
-      return ["awaits_approval", "primary_unknown"].includes(standing.code)
+      return ["all_down", "awaits_approval", "primary_unknown"].includes(standing.code)
         ? first(standing.code as Problem["code"])
         : undefined;
     case "no_standby":
@@ -148,4 +158,10 @@ export function causeInCluster(one: Problem, all: readonly Problem[]): Problem |
     allOf(all, "witness_silent").find(({ facts }) => facts.witness === witness) ??
     allOf(all, "link_cut").find(({ facts }) => facts.witnesses.includes(witness))
   );
+}
+
+/** A silent witness explains why the loss of a site would leave no majority. */
+export function causeOutsideGroup(one: Problem, ofCluster: readonly Problem[]): Problem | undefined {
+  if (one.code !== "not_ready" || one.facts.code !== "no_majority") return undefined;
+  return allOf(ofCluster, "witness_silent").find(isRoot);
 }

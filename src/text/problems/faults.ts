@@ -103,8 +103,21 @@ function failingChecks(
     const sinceMs = seen.length === 0 ? target.sinceMs : Math.max(...seen.map((one) => one.sinceMs));
     const forMs = sinceMs === null ? null : Math.max(nowMs - sinceMs, failingForMs);
     const key = JSON.stringify([verdict, answers]);
-    const first = alike.get(key) ?? { site, checks: [], verdict, forMs, answers };
-    alike.set(key, { ...first, checks: [...first.checks, shortTarget(target.target) + roleOf(target)] });
+    const first = alike.get(key) ?? {
+      site,
+      checks: [],
+      verdict,
+      forMs,
+      answers,
+      isRequired: false,
+      isForPromotion: false,
+    };
+    alike.set(key, {
+      ...first,
+      checks: [...first.checks, shortTarget(target.target) + roleOf(target)],
+      isRequired: first.isRequired || target.required,
+      isForPromotion: first.isForPromotion || target.forPromotion === true,
+    });
   }
   return [...alike.values()];
 }

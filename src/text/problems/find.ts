@@ -9,7 +9,7 @@ import { observedOf } from "../observing.js";
 import { outcomeOf } from "../outcome.js";
 import { stepTrouble } from "../plan.js";
 import { isLed, notServedOf, unservedOf } from "../service.js";
-import { causeInCluster, causeInGroup, link } from "./causes.js";
+import { causeInCluster, causeInGroup, causeOutsideGroup, link } from "./causes.js";
 import { clusterProblems } from "./cluster.js";
 import { faultsOf } from "./faults.js";
 import { isFault, isRoot, type Problem, problem, type Surroundings, surroundingsOf } from "./problem.js";
@@ -24,6 +24,7 @@ export function problemsOf(status: StatusReport): Problem[] {
   const ofCluster = clusterProblems(status);
   const all = [...ofGroups, ...ofCluster];
   link(ofCluster, (one) => causeInCluster(one, all));
+  link(ofGroups.filter(isRoot), (one) => causeOutsideGroup(one, ofCluster));
   return inOrder(all);
 }
 

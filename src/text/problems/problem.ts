@@ -15,6 +15,10 @@ export interface FailingChecks {
   /** As the status names them, with their roles. */
   readonly checks: readonly string[];
   readonly verdict: string;
+  /** The site is down without one of them. */
+  readonly isRequired: boolean;
+  /** The site cannot take over without one of them. */
+  readonly isForPromotion: boolean;
   /** Null: no witness sees them fail. */
   readonly forMs: number | null;
   readonly answers: readonly { readonly text: string; readonly witnesses: readonly string[] }[];

@@ -32,6 +32,8 @@ interface Wording<Code extends ProblemCode> {
   readonly line: Words<Code, string>;
   /** The least drastic one, as a sentence without a full stop. Absent or null: the line has it, or there is none. */
   readonly remedy?: Words<Code, string | null>;
+  /** For a problem that groups can share: a few words that refer to its line. */
+  readonly brief?: Words<Code, string>;
 }
 
 const verbatim = { line: ({ message }: { readonly message: string }): string => message };
@@ -39,6 +41,7 @@ const command = (words: string): string => `\`pointsman ${words}\``;
 
 export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
   site_lost: {
+    brief: ({ site }) => `site ${site} does not answer`,
     line: ({ site, forMs, silent, alive }) =>
       alive.length > 0
         ? `the hosts at site ${site} have not answered for ${span(forMs)}, although witness ${listed(alive)} there does`
@@ -47,6 +50,7 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
       `Check ${alive.length > 0 ? "their" : "its"} power and network${primaryOf(report) === site ? "" : `; once ${site} is back, it becomes a standby by itself`}`,
   },
   link_cut: {
+    brief: () => "a link is cut",
     line: (cut) => describeCut(cut).line,
     remedy: (cut) => describeCut(cut).remedy,
   },
@@ -187,10 +191,11 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
     remedy: (_, { group }) => `To let the group move there again: ${command(`resume ${group.id}`)}`,
   },
   not_ready: {
+    brief: ({ code }) => `NOT READY [${code}]`,
     line: (facts, report) =>
       `${observedOf(report) !== null ? "" : report.readiness.state === "pending" ? "not ready yet: " : "NOT READY: "}${formatObstacle(facts)}`,
   },
-  warning: { line: (facts) => `warning: ${formatObstacle(facts)}` },
+  warning: { line: (facts) => `warning: ${formatObstacle(facts)}`, brief: ({ code }) => `warning [${code}]` },
   records_outdated: {
     line: ({ code, message }) =>
       `the changed records are not written yet, and the leader keeps trying [${code}]: ${message}`,
@@ -323,6 +328,11 @@ export function lineOf({ code, facts, report }: Problem, nowMs: number): string 
 
 export function remedyOf({ code, facts, report }: Problem, nowMs: number): string | null {
   return (WORDING[code] as Wording<ProblemCode>).remedy?.(facts, report as GroupReport, nowMs) ?? null;
+}
+
+export function briefOf(one: Problem, nowMs: number): string {
+  const { brief } = WORDING[one.code] as Wording<ProblemCode>;
+  return brief?.(one.facts, one.report as GroupReport, nowMs) ?? lineOf(one, nowMs);
 }
 
 /** The line, and then the remedy. */

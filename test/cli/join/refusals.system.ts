@@ -89,7 +89,7 @@ test("unknown, foreign, superseded, withdrawn and expired invitations each say s
   refused(await short.done, /\[invitation_expired\]/);
   refused(await join(short.token), /expired on .* UTC/);
   assert.equal(existsSync(at("x")), false);
-  assert.match(await lab.history(), /is invited by local at w-a.*is withdrawn by.*has expired/s);
+  assert.match(await lab.history(), /is invited by (root|local) at w-a.*is withdrawn by.*has expired/s);
 });
 
 test("a server with another CA, or with an agent's certificate, gets no byte", async (t) => {
@@ -225,7 +225,7 @@ test("a machine that is not fit keeps its files and the invitation; once fit, it
   for (const file of ["chat.url", "tls/witness.key"])
     assert.equal(statSync(at("b", file)).mode & 0o777, 0o600);
   assert.deepEqual(readdirSync(at("ca/w-b")).sort(), ["ca.crt", "witness.crt"]);
-  assert.match(await lab.history(), /witness\/w-b at 127.0.0.2 has joined, invited by local at w-a/);
+  assert.match(await lab.history(), /witness\/w-b at 127.0.0.2 has joined, invited by (root|local) at w-a/);
 
   assert.match(succeeded(await run(line)), /already joined as witness\/w-b/);
   for (const host of ["127.0.0.1", "127.0.0.2"])

@@ -43,7 +43,11 @@ for (const role of ["follower", "leader"])
     pause([paused]);
     world.run(3000);
     const records = state().history.filter(({ index }) => index > appliedIndex);
-    assert.ok(records.some(({ message }) => message === `witness ${paused.id} judges again`));
+    assert.ok(
+      records.some(
+        ({ message }) => message === `witness ${paused.id} has repeated its checks, and counts again`,
+      ),
+    );
     assert.deepEqual([records.filter(({ group }) => group !== null).length, changed], [0, 0]);
   });
 

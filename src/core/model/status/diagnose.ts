@@ -150,7 +150,8 @@ function addSwitch(found: Conditions, report: GroupReport, nowMs: number | null)
   const isAtRest = primaryOf(report) !== null && (code === "primary_up" || code === "hold");
   const isAlarming = noteworthy && report.clients?.expected !== "restart";
   if (action === "switch") found.add("about_to_move", { code, message });
-  else if (!isAtRest) found.add("not_moving", { code, message }, isAlarming ? "warning" : "info");
+  else if (!isAtRest || noteworthy)
+    found.add("not_moving", { code, message }, isAlarming ? "warning" : "info");
 }
 
 function addStandbys(found: Conditions, report: GroupReport): void {

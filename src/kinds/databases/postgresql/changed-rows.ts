@@ -18,8 +18,6 @@ END { for (key in rows) { split(key, part, " "); if (part[1] in done) sum[part[2
 
 /** A summary names only the largest few, and each name costs a query. */
 const RELATIONS_MAX = 30;
-/** Lower numbers are those of the system catalogs. */
-const FIRST_USER_OID = 16384;
 
 /** Call it before the log is replaced. Empty if it cannot be listed: a rejoin does not depend on that. */
 export async function changedRelations(
@@ -62,8 +60,9 @@ export async function withNames(
   };
   const named: [number, string][] = [];
   for (const [rows, relation] of relations.toSorted(([a], [b]) => b - a).slice(0, RELATIONS_MAX)) {
-    const [space, oid, file = 0] = relation.split("/").map(Number);
-    if (file < FIRST_USER_OID) continue;
+    const [space, oid, file] = relation.split("/").map(Number);
+    // Only shared catalogs belong to no database.
+    if (oid === 0) continue;
     const database = await ask("postgres", `SELECT datname FROM pg_database WHERE oid = ${oid}`);
     const table = database && (await ask(database, `SELECT pg_filenode_relation(${space}, ${file})`));
     if (!table.startsWith("pg_")) named.push([rows, `${database || oid}.${table || `(file ${file})`}`]);
