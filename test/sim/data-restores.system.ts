@@ -1,9 +1,11 @@
 /** Databases that go back in time, and impostors (docs/internals/protocol.md, C8 and C9). */
+
 import assert from "node:assert/strict";
 import { backUp } from "../../sim/faults/data.js";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { shortfall } from "../../src/core/model/database/history.js";
+import { groupWarnings } from "../text/problem-lines.js";
 import { DataScene, LOSS } from "./data-fixture.js";
 import { LEASE_MS, STRAY_MS, scenario, withLease } from "./failsafe-fixture.js";
 
@@ -32,7 +34,7 @@ function refusalOf(scene: DataScene, request: Parameters<DataScene["ask"]>[0]) {
 function staysReadOnly(scene: DataScene, why = /gone back in time.*--accept-restore/) {
   scene.world.run(8000);
   assert.notEqual(scene.at("a").state, "primary");
-  assert.match(reportOf(scene).standing.message, why);
+  assert.match(groupWarnings(reportOf(scene)).join("\n"), why);
 }
 
 /** No process remembers anything, and the standby stays away. */

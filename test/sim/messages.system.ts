@@ -113,7 +113,7 @@ test("a lost site, its return, the move back and a hold each have one subject", 
   world.crash(world.process("w-a"));
   const { subjects, text } = read(30_000);
   assert.equal(subjects[0], "shop FAILED OVER from a to b");
-  assert.match(text, /failover of shop from a to b started, by policy: site a .*UTC: shop FAILED OVER from/s);
+  assert.match(text, /failover of shop from a to b, by policy: site a .*UTC: shop failed over from/s);
   assert.match(text, /witness w-a is silent/);
   assert.doesNotMatch(text, /epoch|not heard of/);
   primary.start();
@@ -131,13 +131,13 @@ test("a lost site, its return, the move back and a hold each have one subject", 
 
 test("a message that has waited gives the present reason why a group is not ready", async (context) => {
   const notify = RECEIVERS.map((one) => ({ ...one, gatherMs: 30_000 }));
-  const { world, standby, report, happens } = await cluster(context, QUICK, false, { notify });
+  const { world, report, happens } = await cluster(context, QUICK, false, { notify });
   const read = reader(world);
   world.outside.set("shop/b/web", "refused");
   assert.ok(happens(() => report().group.notReady !== undefined, 30_000));
-  standby.powerOff();
+  world.outside.set("shop/b/web", "wrong");
   // The code stays the same, so the log notes nothing new.
-  assert.match(read(31_000).text, /UTC: shop is not ready for a failover: site b is down \([^)]*agent b-1/);
+  assert.match(read(31_000).text, /UTC: shop is not ready for a failover: site b is down \(web: status 500/);
 });
 
 test("an outage that an alarm and the log have both reported ends once", async (context) => {

@@ -371,12 +371,11 @@ for (const leader of ["w-b", "w-c"])
     killService(scene);
     world.run(30_000);
     const loser = leader === "w-c" ? "w-b" : "w-c";
-    const mute = world.network.impose(loser, leader, { lateMs: 150 });
+    const mute = world.network.impose(leader, loser, { lateMs: 150 });
     world.start(world.process("w-c"));
     assert.ok(world.runUntil(() => world.processes.some(leads), 20_000));
     mute();
-    if (!leads(world.process(leader))) await scene.command(`transfer ${leader}`);
-    assert.ok(world.runUntil(() => leads(world.process(leader)), 2000));
+    assert.ok(leads(world.process(leader)));
     world.run(15_000);
     scene.assertTight(1000);
     assert.equal(waitsOf(scene)["leader"], 30);

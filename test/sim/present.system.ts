@@ -110,10 +110,10 @@ test("a lost site is down since it failed, not since the takeover or the voters'
   const { world, printed, page, happens, report } = scene;
   const repair = loseMajority(scene, 120_000);
   await printed("takeover --to b --primary-off");
-  assert.match(await printed("status"), /web.* at a: DOWN for 2 m.*agent a-1 at a: DOWN for 2 m/s);
+  assert.match(await printed("status"), /site a is lost: nothing there has answered for 2 m/);
   for (const id of ["w-a", "w-c"]) world.start(world.process(id));
   world.run(20_000);
-  assert.match(await printed("status"), /web.* at a: DOWN for 2 m.*3 witnesses/s);
+  assert.match(await printed("status"), /(site a is lost|the hosts at site a).* for 2 m.*3 witnesses/s);
   assert.match(JSON.stringify(page().overview), /down for 2 m/);
   repair();
   scene.primary.start();

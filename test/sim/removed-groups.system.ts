@@ -69,10 +69,9 @@ for (const loss of ["none", LOSS] as const) {
       const scene = removed(seed, loss);
       promoteByHand(scene, "b");
       rollBack(scene);
-      // The page has the words of the standing, which quotes the agent.
       untilSaid(
         scene,
-        /^[^|]*site b has writes that it lacks\. Keep them with `pointsman switchover shop --to b --despite-checks`/,
+        /site b has writes that it lacks\. Keep them with `pointsman switchover shop --to b --despite-checks`/,
       );
       const noted = () => scene.state.history.find(({ message }) => /no site can take over/.test(message));
       scene.until("the block is noted", () => noted() !== undefined);

@@ -36,7 +36,8 @@ function stopOf(stopMs: number): Edit {
 
 function untilHold(scene: Scene, reason: RegExp): void {
   scene.until("the group is on hold", () => scene.group()?.mode === "hold");
-  assert.match(scene.group()?.holdReason ?? "", reason);
+  const { plan, holdReason } = scene.group() ?? assert.fail();
+  assert.match(`epoch ${plan?.epoch}: ${plan?.endReason}; ${holdReason}`, reason);
 }
 
 /** The agent starts and finds services that have never had a lease. */

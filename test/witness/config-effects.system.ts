@@ -291,7 +291,9 @@ for (const [name, { shape, first, edit, effects, person }] of Object.entries(CAS
     const { appliedIndex } = stateOf(w);
     const moves = (): string[] =>
       stateOf(w).history.flatMap(({ index, kind, group: id, message }) =>
-        index > appliedIndex && kind === "plan_done" ? [`${id} ${/ to (\w+)/.exec(message)?.[1]}`] : [],
+        index > appliedIndex && kind === "plan_done"
+          ? [`${id} ${/ (?:to|at) (\w+)/.exec(message)?.[1]}`]
+          : [],
       );
     apply(w, edit);
     w.run(5000);

@@ -1,11 +1,13 @@
 /** Builds the decisions to stay and to switch, each with its evidence. */
+
 import type { SiteId } from "../base/ids.js";
+import type { PolicyStatus } from "../model/admin.js";
 import { takenFrom } from "../model/group.js";
 import type { PlanKind } from "../model/state.js";
 import type { Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn } from "./candidates.js";
 import { NOTEWORTHY, type PolicyCode } from "./codes.js";
-import { definiteAnswers, names, siteEvidence } from "./evidence-text.js";
+import { definiteAnswers, names, siteEvidence, siteFailure } from "./evidence-text.js";
 
 export function stay(
   input: PolicyInput,
@@ -53,7 +55,7 @@ export function allDown(input: PolicyInput): Wanted {
   const answers = definiteAnswers(verdicts);
   const why =
     isReached || answers !== ""
-      ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks`
+      ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks${answers}`
       : `a majority of the witnesses sees every site of ${group.id} down; their own network is the more likely cause, so nothing is moved`;
   return stay(input, "all_down", why);
 }
@@ -61,3 +63,14 @@ export function allDown(input: PolicyInput): Wanted {
 export function allEvidence(input: PolicyInput): string[] {
   return input.group.sites.flatMap(({ site }) => siteEvidence(verdictOn(input, site), input.nowMs));
 }
+
+/** The standing for the history and for pagers, which show it alone: with what has failed at the primary. */
+export function noteOf({ state, verdicts }: PolicyInput, { code, message }: PolicyStatus): string {
+  const verdict = verdicts.find(({ site }) => site === state.ticket.site);
+  return verdict?.verdict === "down" && WITHOUT_CAUSE.includes(code)
+    ? `${message}. Site ${verdict.site} ${siteFailure(verdict)}`
+    : message;
+}
+
+/** The status has the cause of these in a line of its own. */
+const WITHOUT_CAUSE = ["no_candidate", "hold_down", "budget_spent"];

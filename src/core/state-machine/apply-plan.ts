@@ -128,7 +128,7 @@ function startPlan(state: State, stamp: Stamp, command: CommandOf<"decide">): Ch
       planEvent(
         plan,
         "decision",
-        `${planName(command.plan)} of ${group.id} ${path}, by ${plan.by}: ${plan.reason}`,
+        `${plan.cause === "takeover" ? "takeover" : planName(command.plan)} of ${group.id} ${path}, by ${plan.by}: ${plan.reason}`,
         [...plan.evidence],
       ),
       { code: plan.kind, site: plan.to, ...(plan.from !== null && { from: plan.from }) },

@@ -90,6 +90,8 @@ export class OutageMeter {
   #leaderless: readonly Lapse[] = [];
   #ledAtMonoMs = Number.NEGATIVE_INFINITY;
   #stalledAtMonoMs = Number.NEGATIVE_INFINITY;
+  /** As of when this witness last missed its leader. The next one may not count the time in between. */
+  #beforeGap: Pick<Context, "state" | "moment"> | null = null;
 
   constructor(context: Context, parts: Parts) {
     this.#context = context;
@@ -120,6 +122,9 @@ export class OutageMeter {
         -LEADERLESS_MAX,
       );
     this.#ledAtMonoMs = ledAtMonoMs;
+    const isNoted = (this.#beforeGap?.moment.monoMs ?? -Infinity) > ledAtMonoMs;
+    if (!isNoted && monoMs - ledAtMonoMs > timings.electionMinMs)
+      this.#beforeGap = { state: this.#context.state, moment: this.#context.moment };
   }
 
   /** Includes the time since a leader was last known to be current, which lags behind the first word of a new one. */
@@ -294,10 +299,7 @@ export class OutageMeter {
     // At a failed site, a check that still passes may just not have been probed again.
     const counted = leavesFailedSite(plan) ? signs : failing;
     const { nowMs, monoMs } = this.#context.moment;
-    // Cluster time can only have lost time, which makes the arrival seem later.
-    const arrivedAtMs =
-      arrival.steps.findLast(({ step }) => step !== "announce")?.finishedAtMs ?? arrival.endedAtMs;
-    const arrivedAtMonoMs = monoMs - (nowMs - arrivedAtMs) + config.timings.tickMs;
+    const arrivedAtMonoMs = this.#timeOf(group.id, arrival) + config.timings.tickMs;
     // A check that passes again may have been failing when another began to.
     const servedAtMonoMs = beforeLapses(
       Math.min(...counted.map(({ wellAtMonoMs }) => wellAtMonoMs)),
@@ -326,6 +328,19 @@ export class OutageMeter {
     };
     if (start.atMonoMs === -Infinity || servedAtMonoMs >= arrivedAtMonoMs) return start;
     return this.#joinedToPrevious(input, start);
+  }
+
+  /** When the move had ended, at the latest: cluster time can only have lost time. */
+  #timeOf(id: string, { epoch, steps, endedAtMs }: Move): number {
+    const atMs = steps.findLast(({ step }) => step !== "announce")?.finishedAtMs ?? endedAtMs;
+    const before = this.#beforeGap;
+    const earlier = before === null ? undefined : lookup(before.state.groups, id);
+    const wasKnown = earlier !== undefined && movesOf(earlier).some((move) => move.epoch === epoch);
+    return Math.min(
+      ...[this.#context, ...(wasKnown && before !== null ? [before] : [])].map(
+        ({ moment }) => moment.monoMs - (moment.nowMs - atMs),
+      ),
+    );
   }
 
   /** The start, once a step follows the drain hooks. */

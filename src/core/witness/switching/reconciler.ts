@@ -36,6 +36,7 @@ import {
   retryNote,
   unlessSiteDown,
 } from "../../plan/plan.js";
+import { noteOf } from "../../policy/decisions.js";
 import { decide, isAtRest, newServingSite, type PolicyInput, whyPromisesRun } from "../../policy/policy.js";
 import { newConfigRefusal } from "../../state-machine/apply-config.js";
 import type { FailsafeMembers } from "../leases/failsafe-members.js";
@@ -415,7 +416,7 @@ export class Reconciler {
     const { standing, withheld } = decision;
     const noted = standing.noteworthy ? standing.code : null;
     if (noted === current.notedCode) return true;
-    const { message, evidence } = standing;
+    const [message, { evidence }] = [noteOf(input, standing), standing];
     propose({ kind: "note", group: group.id, code: noted, message, evidence, ...(withheld && { withheld }) });
     return false;
   }
