@@ -180,7 +180,7 @@ test("of groups in many different states each is shown, listed or counted", () =
   assert.equal(text.match(/^GROUP/gm)?.length, 3);
   assert.match(
     text,
-    /other groups with problems:\n( {2}g\d+: g\d+ failed to take over\n){10} {2}and 27 more groups/,
+    /other groups with problems:\n( {2}g\d+: site g\d+ failed to take over\n){10} {2}and 27 more groups/,
   );
 });
 

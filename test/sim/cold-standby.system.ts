@@ -202,7 +202,10 @@ scenario("a cold standby raises no alarm, and reports say why its check does not
   assert.ok((status.groups[0]?.readiness?.outage?.switchMs ?? 0) > 1200, "the start counts as an outage");
   const answer = scene.ask({ kind: "explain", group: "shop" });
   assert.ok(answer.kind === "explain");
-  for (const text of [renderStatus(status, PLAIN), renderExplanation(answer.explanation, status, PLAIN, true)]) {
+  for (const text of [
+    renderStatus(status, PLAIN),
+    renderExplanation(answer.explanation, status, PLAIN, true),
+  ]) {
     assert.match(text, /web.*not expected to pass here/);
     assert.doesNotMatch(text, /DOWN|does not know|web.*unknown/);
   }

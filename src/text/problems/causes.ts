@@ -62,12 +62,13 @@ export function causeInGroup(
   const whyNoStandby = (): Problem | undefined => {
     const causes = standbys.map(
       (site) =>
-        (group.failedSites.some((failed) => failed === site) ? first("sites_failed") : undefined) ??
+        (group.failedSites.some((other) => other === site) ? first("sites_failed") : undefined) ??
         downAt(site) ??
         dataAt(site),
     );
     return causes.includes(undefined) ? undefined : causes[0];
   };
+  const failed = allOf(all, "switch_failed").find(({ facts }) => facts.status === "failed");
   const moving = first("switch_running") ?? first("about_to_move");
 
   const ofObstacle = ({ code, witnesses }: Obstacle, isWarning: boolean): Problem | undefined => {
@@ -119,9 +120,10 @@ export function causeInGroup(
       return downAt(serving) ?? downAt(standbys[0]);
     case "no_primary":
     case "routed_elsewhere":
-      return (
-        moving ?? (one.code === "no_primary" ? (first("switch_failed") ?? first("not_moving")) : undefined)
-      );
+      return moving ?? (one.code === "no_primary" ? (first("switch_failed") ?? first("not_moving")) : failed);
+    case "sites_failed":
+      // The hold has the same remedy.
+      return group.mode === "hold" ? failed : undefined;
     case "not_moving":
       if (standing.code === "hold_blocks")
         return first(

@@ -187,7 +187,7 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
       `no site could take over${passed.length === 0 ? "" : `: ${passed.map(describePassed).join(", ")}`}`,
   },
   sites_failed: {
-    line: (sites) => `${listed(sites)} failed to take over`,
+    line: (sites) => `${sites.length === 1 ? "site" : "sites"} ${listed(sites)} failed to take over`,
     remedy: (_, { group }) => `To let the group move there again: ${command(`resume ${group.id}`)}`,
   },
   not_ready: {
@@ -246,7 +246,7 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
   },
   witness_paused: {
     line: ({ witness, forMs }) =>
-      `${witness} was paused ${span(forMs)} ago, so what it sees does not count until it has repeated its checks`,
+      `witness ${witness} was paused ${span(forMs)} ago, so what it sees does not count until it has repeated its checks`,
   },
   witness_unreached: {
     line: ({ witness, forMs }) =>
@@ -258,7 +258,8 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
     remedy: () => "Check that disk",
   },
   witness_recovering: {
-    line: ({ witness }) => `${witness} has lost part of its log, and does not vote until it has it back`,
+    line: ({ witness }) =>
+      `witness ${witness} has lost part of its log, and does not vote until it has it back`,
     remedy: () => "Check its disk",
   },
   witness_no_vote: verbatim,

@@ -179,7 +179,7 @@ export function validateGroupWrite(
   const { group, state: current } = input;
   const { by, ifEpoch = current.lastEpoch } = write;
   if (ifEpoch !== current.lastEpoch) {
-    const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
+    const message = `${group.id} has changed: its last move is number ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
     return refuse("outdated", message);
   }
   const seenIndex = seenIndexOf(write);
