@@ -116,7 +116,7 @@ describe("reads", () => {
     assert.equal(worse.exit, 1, worse.stderr);
     assert.match(
       worse.stdout,
-      /^POINTSMAN WARNING: shop: check db at paris: DOWN.*; no site could take over: paris is down.*\n$/,
+      /^POINTSMAN WARNING: shop: the check db at paris: DOWN.*; no site could take over: paris is down.*\n$/,
     );
     // One that is cut off knows no leader; another one does.
     const cutOff = { ...STATUS, leaderContactAgeMs: 60_000, raft: { ...STATUS.raft, leader: null } };

@@ -104,7 +104,7 @@ test("status counts the groups and shows those that are not fine, the worst firs
   const text = await ask("status");
   assert.match(text.stdout, /^groups {4}297 fine, 3 not\nprimary {3}299 groups: lyon; mail: paris\n/);
   assert.deepEqual(text.stdout.match(/^GROUP \S+/gm), ["GROUP broken", "GROUP shop", "GROUP held"]);
-  assert.match(text.stdout, /^ {2}! check db at paris: DOWN .*refused.*\(w1\)/m, "with the evidence");
+  assert.match(text.stdout, /^ {2}! the check db at paris: DOWN .*refused.*\(w1\)/m, "with the evidence");
   assert.deepEqual(
     backend.requests.map((request) => request.kind === "status" && request.filter),
     [{ briefAbove: 10 }, { groups: ["broken", "shop", "held"] }],

@@ -69,7 +69,7 @@ describe("status --check", () => {
       "all sites are down",
       groupWith({}, { paris: "down", lyon: "down" }, stays),
       2,
-      /^shop: check db at paris: DOWN.*; all sites are down/,
+      /^shop: the check db at paris: DOWN.*; all sites are down/,
     ],
     [
       "no site is primary",

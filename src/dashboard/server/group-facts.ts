@@ -79,7 +79,8 @@ const SHOWN_APART: readonly Problem["code"][] = ["not_served", "switch_reason", 
 
 function saidOf(report: GroupReport, around: Surroundings): Said {
   const all = groupProblems(report, around);
-  const roots = all.filter((one) => isRoot(one) && !SHOWN_APART.includes(one.code));
+  const apart = isWithoutService(report) ? [...SHOWN_APART, "not_known_served"] : SHOWN_APART;
+  const roots = all.filter((one) => isRoot(one) && !apart.includes(one.code));
   const worst = roots.find(isAlarm);
   const remedies = all
     .filter((one) => isRoot(one) && one.code !== "switch_reason")

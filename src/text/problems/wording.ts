@@ -68,7 +68,7 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
   },
   check_fails: {
     line: describeChecks,
-    remedy: ({ site, verdict }) => (verdict === "down" ? `Repair that at ${site}` : null),
+    remedy: ({ site, verdict }) => (verdict === "down" ? `Repair the service at ${site}` : null),
   },
   database: {
     line: ({ site, text, notes }) => [site === undefined ? text : `database at ${text}`, ...notes].join("; "),
@@ -313,7 +313,7 @@ function describeChecks({ site, checks, verdict, forMs, answers }: FailingChecks
     isUnanimous ? text : `${text} (${witnesses.join(", ")})`,
   );
   const since = forMs === null ? "" : ` for ${span(forMs)}`;
-  return `${checks.length === 1 ? "check" : "checks"} ${checks.join(", ")} at ${site}: ${state}${since}${why.length === 0 ? "" : `: ${why.join("; ")}`}`;
+  return `${checks.length === 1 ? "the check" : "the checks"} ${checks.join(", ")} at ${site}: ${state}${since}${why.length === 0 ? "" : `: ${why.join("; ")}`}`;
 }
 
 function describePassed({ site, why }: PassedSite): string {

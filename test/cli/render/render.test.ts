@@ -77,7 +77,7 @@ describe("status", () => {
       `shop failed over to lyon. No standby until paris returns.
 primary   shop: lyon
 failover  shop: NOT READY [no_candidate]
-warning   shop: check db at paris: DOWN for 40 s: connection refused (10.0.0.1:5432) (w1); no answer within 500 ms (w2); no site could take over: paris is down (and 1 more)
+warning   shop: the check db at paris: DOWN for 40 s: connection refused (10.0.0.1:5432) (w1); no answer within 500 ms (w2); no site could take over: paris is down (and 1 more)
 
 cluster acme   leader w2   term 7   answered by w1 (follower, heard from the leader 180 ms ago)   log 4711   config 3
 ! witness w3 has been silent for 1 m 35 s. Start it, or check its network. If it is lost for good: \`pointsman members replace w3\`
@@ -347,7 +347,7 @@ describe("explain", () => {
     assert.equal(
       renderExplanation({ ...EXPLANATION, report: { ...GROUP, readiness: NO_STANDBY } }, STATUS, PLAIN, true),
       `Group shop   primary lyon   automatic   unfenced   epoch 5   as of log 4711
-! check db at paris: DOWN for 40 s: connection refused (10.0.0.1:5432) (w1); no answer within 500 ms (w2). Repair that at paris
+! the check db at paris: DOWN for 40 s: connection refused (10.0.0.1:5432) (w1); no answer within 500 ms (w2). Repair the service at paris
     NOT READY: paris is down [no_candidate]
     reason for the failover: paris is down: db is down for 2 of 3 witnesses
 
