@@ -30,12 +30,12 @@ for (const [what, after, lines] of [
   [
     "a check's pace",
     changed(["interval: 5s", "interval: 1500ms"]),
-    ["shop: the check db at a: interval 5 s → 1500 ms"],
+    ["shop: check db at a: interval 5 s → 1500 ms"],
   ],
   [
     "a check's address",
     changed(["10.1.0.10/health", "10.1.0.10/ready"]),
-    ["shop: the check web at a: GET http://10.1.0.10/health → GET http://10.1.0.10/ready"],
+    ["shop: check web at a: GET http://10.1.0.10/health → GET http://10.1.0.10/ready"],
   ],
   [
     "a record",

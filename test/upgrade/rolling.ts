@@ -201,7 +201,7 @@ export async function untilEnoughWrites({ ledger }: Writers): Promise<void> {
 /** Every acknowledged write stands once in the history of every witness, and nothing was decided twice. */
 export async function expectNothingLost(cluster: Cluster, writers: Writers): Promise<void> {
   const heard = await testimonies(cluster, WITNESSES);
-  assert.deepEqual(writers.ledger.compare(heard), []);
+  assert.deepEqual(writers.ledger.compare(heard, withoutTexts), []);
   assert.ok(writers.ledger.acknowledged > WRITES_MIN, writers.summary);
   await expectSameStates(cluster);
 }

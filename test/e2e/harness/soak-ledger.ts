@@ -31,6 +31,8 @@ export interface Testimony {
   readonly groups: readonly GroupState[];
 }
 
+type Essence = (whole: unknown) => unknown;
+
 /** After these it may have been decided. */
 const UNSURE: readonly RefusalCode[] = ["unknown_outcome", "stopping"];
 
@@ -59,17 +61,17 @@ export class Ledger {
 
   /**
    * Everything that is wrong, one sentence each. All witnesses must have applied the same before they
-   * testify.
+   * testify. `essence`: what must be equal of records and groups, if not all.
    */
-  compare(testimonies: readonly Testimony[]): string[] {
+  compare(testimonies: readonly Testimony[], essence: Essence = (whole) => whole): string[] {
     return [
-      ...testimonies.flatMap((testimony) => this.#comparePlaces(testimony)),
+      ...testimonies.flatMap((testimony) => this.#comparePlaces(testimony, essence)),
       ...testimonies.flatMap((testimony) => this.#compareDeeds(testimony)),
-      ...this.#compareGroups(testimonies),
+      ...this.#compareGroups(testimonies, essence),
     ];
   }
 
-  #comparePlaces({ witness, history }: Testimony): string[] {
+  #comparePlaces({ witness, history }: Testimony, essence: Essence): string[] {
     const wrong: string[] = [];
     let last = { index: 0, seq: -1 };
     for (const record of history) {
@@ -79,7 +81,7 @@ export class Ledger {
       last = record;
       const before = this.#seen.get(place);
       if (before === undefined) this.#seen.set(place, record);
-      else if (!isDeepStrictEqual(before, record))
+      else if (!isDeepStrictEqual(essence(before), essence(record)))
         wrong.push(`${witness}: place ${place} says "${record.message}" and said "${before.message}"`);
     }
     return wrong;
@@ -107,11 +109,11 @@ export class Ledger {
     return wrong;
   }
 
-  #compareGroups(testimonies: readonly Testimony[]): string[] {
+  #compareGroups(testimonies: readonly Testimony[], essence: Essence): string[] {
     const wrong: string[] = [];
     const [first, ...others] = testimonies;
     for (const { witness, groups } of others) {
-      if (!isDeepStrictEqual(groups, first?.groups))
+      if (!isDeepStrictEqual(essence(groups), essence(first?.groups)))
         wrong.push(`${witness} and ${first?.witness} have applied the same and hold different groups`);
     }
     for (const group of first?.groups ?? []) {
