@@ -1,4 +1,4 @@
-/** The loop around the holder: nothing is asked before its last move is number on disk, a failing disk costs no held ticket. */
+/** The loop around the holder: nothing is asked before its epoch is on disk, a failing disk costs no held ticket. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AgentRuntime, type AgentWorld } from "../../src/agent/runtime.js";

@@ -32,6 +32,7 @@ export type { HeardView, PolicyInput } from "./candidates.js";
 export { whyUnfit } from "./candidates.js";
 export { POLICY_CODES } from "./codes.js";
 export { decide, isAtRest, policyStatus } from "./decide.js";
+export { noteOf } from "./decisions.js";
 export { siteBecause } from "./evidence-text.js";
 export { explainMissing, whenHoldEnds } from "./explain.js";
 export { whyFenceWaits, whyPromisesRun } from "./failsafe.js";

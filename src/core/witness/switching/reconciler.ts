@@ -36,8 +36,14 @@ import {
   retryNote,
   unlessSiteDown,
 } from "../../plan/plan.js";
-import { noteOf } from "../../policy/decisions.js";
-import { decide, isAtRest, newServingSite, type PolicyInput, whyPromisesRun } from "../../policy/policy.js";
+import {
+  decide,
+  isAtRest,
+  newServingSite,
+  noteOf,
+  type PolicyInput,
+  whyPromisesRun,
+} from "../../policy/policy.js";
 import { newConfigRefusal } from "../../state-machine/apply-config.js";
 import type { FailsafeMembers } from "../leases/failsafe-members.js";
 import type { GapRecords } from "../leases/gap-records.js";
