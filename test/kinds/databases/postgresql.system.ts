@@ -42,7 +42,7 @@ for (const [version, bin] of Object.entries(BINS)) {
     assert.ok(readdirSync(diverged.keptIn).some((name) => name.length === 24));
     assert.match(await b.join(a, diverged.id), /after a rewind/);
     assert.equal(await b.sql("SELECT count(*) FROM t"), "4");
-    assert.equal((await b.database.read()).diverged?.tables, "12 rows in postgres.t");
+    assert.equal((await b.database.read()).diverged?.tables, "12 rows in postgres.public.t");
 
     await a.must({ kind: "release" });
     await a.pgCtl("restart");
