@@ -136,7 +136,9 @@ describe("the stored figure", { skip: skipTickets() }, () => {
         { everyMs: 2000 },
       );
       await scene.served(endsAt);
-      const seenMs = scene.outageMs({ fromMs, toMs: clockMs() });
+      const span = { fromMs, toMs: clockMs() };
+      // A pause of the client itself is no outage, if none of its attempts has failed.
+      const seenMs = (await scene.unansweredMs(span)) === 0 ? 0 : scene.outageMs(span);
       await bringBack?.();
       await scene.calm();
 
