@@ -89,14 +89,14 @@ function editedGroup(group: GroupConfig, edit: ConfigEdit, site: string, number:
   return { ...group, sites: group.sites.map((at) => (at.site === site ? editedSite(at, edit, number) : at)) };
 }
 
-function editedData({ applyMs, skipsConfirm }: DataConfig, number: number): DataConfig {
+function editedData({ applyMs, confirmsCrash, waitMs }: DataConfig, number: number): DataConfig {
   const lossBytes = LOSSES[number % LOSSES.length] ?? null;
-  if (lossBytes !== null) return { lossBytes, applyMs };
+  if (lossBytes !== null) return { lossBytes, applyMs, ...(waitMs !== undefined && { waitMs }) };
   return {
     lossBytes,
     applyMs,
     ...(number % 2 === 1 && { isStrict: true }),
-    ...(skipsConfirm && { skipsConfirm }),
+    ...(confirmsCrash && { confirmsCrash }),
   };
 }
 

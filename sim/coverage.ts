@@ -36,11 +36,7 @@ const UNASKED: readonly string[] = [
 ];
 
 /** Endings that are impossible for these kinds of plan. */
-const NEVER: ReadonlySet<string> = new Set([
-  "initial rolled_back",
-  "failover rolled_back",
-  "rollback rolled_back",
-]);
+const NEVER: ReadonlySet<string> = new Set(["initial rolled_back", "rollback rolled_back"]);
 
 export const OUTLIVED = "a primary had to outlive its lease without a leader";
 

@@ -58,8 +58,12 @@ export interface ClusterShape {
   readonly dataBufferMs?: number;
   /** `data.strict`, with a `dataLoss` of "none". */
   readonly dataStrict?: boolean;
-  /** `data.confirmCrash: false`, with a `dataLoss` of "none". */
-  readonly dataSkipsConfirm?: boolean;
+  /** `data.confirmCrash: true`, with a `dataLoss` of "none". */
+  readonly dataConfirmsCrash?: boolean;
+  /** `data.wait`, with an amount as `dataLoss`. */
+  readonly dataWaitMs?: number;
+  /** The checks state no `timeout`, and accept answers for this long. */
+  readonly lateMs?: number;
   /** Agents reach each other only through witnesses. */
   readonly relayedOnly?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
@@ -196,6 +200,7 @@ function targetOf(id: string, shape: ClusterShape, ticks: number): TargetConfig 
     probe: confirmMs !== undefined && id === "web" ? PAGE : { kind: "tcp", host: "192.0.2.1", port: 80 },
     intervalMs: ticks * tickMs,
     timeoutMs: 200,
+    ...(shape.lateMs === undefined ? {} : { lateMs: shape.lateMs }),
     fall: 3,
     ...(confirmMs === undefined ? {} : { confirmMs }),
     rise: 2,
@@ -269,7 +274,8 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
             lossBytes: loss === "none" ? null : loss,
             applyMs: 1000,
             ...(shape.dataStrict && { isStrict: true }),
-            ...(shape.dataSkipsConfirm && { skipsConfirm: true }),
+            ...(shape.dataConfirmsCrash && { confirmsCrash: true }),
+            ...(shape.dataWaitMs !== undefined && { waitMs: shape.dataWaitMs }),
           },
         }),
     ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),

@@ -71,6 +71,8 @@ const CLUSTER: Shape = {
   powerOff: optional(isFlag),
   stopMs: optional(isTime),
   dataLoss: optional((value) => value === "none" || isNumber(value)),
+  dataWaitMs: optional(isTime),
+  lateMs: optional(isTime),
   relayedOnly: optional(isFlag),
   confirmMs: optional(isTime),
   heartbeats: optional(isFlag),
@@ -97,6 +99,7 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
   restore: {},
   enable: { from: oneOf("observe", "unfenced") },
   data: {},
+  patience: { rounds: isList },
   year: {
     acts: (value) =>
       Array.isArray(value) && value.every((act) => ACT_KINDS.includes(act?.kind) && isNumber(act.choice)),

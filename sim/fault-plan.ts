@@ -69,8 +69,16 @@ export type Ending =
   | { readonly kind: "data" }
   /** An operator changes the machines during the storm, and readiness is put to the test (year/year.ts). */
   | { readonly kind: "year"; readonly acts: readonly Act[]; readonly isObserved?: boolean }
+  /** Everything is healed, and the group must move when waiting will not help, and only then (patience-rounds.ts). */
+  | { readonly kind: "patience"; readonly rounds: readonly PatienceRound[] }
   /** It ends with the storm. */
   | { readonly kind: "none" };
+
+export const PATIENCE_ROUNDS = [
+  ...["restart", "deployment", "endless restart", "lying agent", "stop", "crash", "restart and lost agent"],
+  ...["slow site", "blip", "lost site", "late return"],
+] as const;
+export type PatienceRound = (typeof PATIENCE_ROUNDS)[number];
 
 export interface ReadinessRound {
   /** They last for the whole round; their times are ignored. */

@@ -12,6 +12,7 @@ import { DATA_KINDS, FAILSAFE_KINDS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } fr
 import { drawFault, faultTargetsOf, LASTING_KINDS } from "./faults/draw.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
 import { type Ailment, CHORE_AILMENTS, WRITE_AILMENTS } from "./hosts/database.js";
+import { drawPatiencePlan } from "./patience-rounds.js";
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
@@ -28,7 +29,20 @@ function withDefaultDrift(plan: Plan): Plan {
 function drawAnyPlan(seed: number): Plan {
   if (new Dice(seed, "year").chance(1 / 10)) return drawYearPlan(seed);
   if (new Dice(seed, "live service").chance(1 / 25)) return drawLivePlan(seed);
-  return withData(withColdStandbys(drawWarmPlan(seed)));
+  if (new Dice(seed, "patience").chance(1 / 12)) return drawPatiencePlan(seed);
+  return withUnitChanges(withData(withColdStandbys(drawWarmPlan(seed))));
+}
+
+/** In some small clusters with agents, units restart, stop and crash, or their agents only say so. */
+function withUnitChanges(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "unit changes");
+  const { agents, groups } = plan.cluster;
+  if (!agents || groups > 3 || hasOnlyOutsiderFaults(plan) || !dice.chance(0.4)) return plan;
+  const targets = faultTargetsOf(plan.cluster, dice);
+  const more = Array.from({ length: dice.between(2, 10) }, () =>
+    drawFault(dice, targets, ["unit"], plan.stormMs),
+  );
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** A plan of the wanted kind. With `data`, a seed that has no database borrows the faults of one that does. */
@@ -87,11 +101,17 @@ function withData(plan: Plan): Plan {
   // Sites that elect their own leader cannot keep `loss: none`.
   const losses = LOSSES.filter((loss) => !anyAgent || loss !== null);
   const dataLoss = dice.pick(losses) ?? ("none" as const);
+  const [crashes, isNew] = [
+    new Dice(plan.seed, "crashes"),
+    !plan.faults.some(({ kind }) => kind === "release"),
+  ];
   const cluster = {
     ...plan.cluster,
     dataLoss,
     ...(dataLoss === "none" && new Dice(plan.seed, "strict").chance(0.4) && { dataStrict: true }),
-    ...(dataLoss === "none" && new Dice(plan.seed, "crashes").chance(0.6) && { dataSkipsConfirm: true }),
+    ...(isNew && dataLoss === "none" && crashes.chance(0.3) && { dataConfirmsCrash: true }),
+    // Few faults outlast the default.
+    ...(isNew && dataLoss !== "none" && crashes.chance(0.7) && { dataWaitMs: crashes.pick([0, 0, 2000]) }),
     ...(dataLoss !== "none" &&
       !anyAgent &&
       new Dice(plan.seed, "buffers").chance(0.5) && { dataBufferMs: 500 }),

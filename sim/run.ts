@@ -73,6 +73,7 @@ import { Hosts } from "./hosts/hosts.js";
 import { keepOperatorsHonest } from "./hosts/power.js";
 import { checkLiveness } from "./liveness.js";
 import { playLongOutage } from "./outage-rounds.js";
+import { PatienceRounds } from "./patience-rounds.js";
 import { drawPlan } from "./random-plan.js";
 import { playReadiness } from "./readiness-rounds.js";
 import { playRestore } from "./restore-rounds.js";
@@ -318,6 +319,8 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   endOutsiders?.();
   if (plan.ending.kind === "readiness")
     playReadiness({ world, clients, hosts, play: storm }, plan.ending.rounds);
+  if (plan.ending.kind === "patience")
+    new PatienceRounds({ world, clients, hosts, play: storm }, plan.cluster).play(plan.ending.rounds);
   if (plan.ending.kind === "data") {
     playData({ world, clients, hosts, play: storm });
     checkSetAside();

@@ -583,12 +583,14 @@ export class World {
     const there = this.network.travelMs(process.id, site);
     const back = this.network.travelMs(site, process.id);
     const rttMs = there === null || back === null ? Number.POSITIVE_INFINITY : there + back;
-    const result =
+    const silence = { kind: "ambiguous", text: "no answer" } as const;
+    const answer =
       rttMs >= timeoutMs
-        ? ({ kind: "ambiguous", text: "no answer" } as const)
+        ? silence
         : isWrongPort(effect.spec) && !this.outside.isWrongPortOpen
           ? ({ kind: "definite", rttMs, text: "connection refused" } as const)
           : this.outside.probe(target, process.id, rttMs, this.agenda.nowMs);
+    const result = answer.kind === "ok" && answer.rttMs >= timeoutMs ? silence : answer;
     if (
       effect.keepOpenMs !== undefined &&
       isSingleProbe(effect.spec) &&
@@ -603,7 +605,7 @@ export class World {
     }
     const isOpen = result.kind === "ambiguous" || result.kind === "failed";
     const evaluationMs = result.kind === "failed" ? this.outside.evaluationMs(target, process.id) : 0;
-    this.agenda.in((isOpen ? timeoutMs : rttMs) + evaluationMs, () =>
+    this.agenda.in((isOpen ? timeoutMs : result.rttMs) + evaluationMs, () =>
       this.input(process, incarnation, { kind: "probed", target, probe, result }),
     );
   }

@@ -3,10 +3,10 @@ groups:
   wiki:
     # The timer starts first and stops last, so this host refuses copies whenever anything here can write.
     services:
-      - { unit: follow-primary.timer, stop: 1s, confirm: 5s }
-      - { unit: php8.2-fpm.service, stop: 3s, confirm: 5s }
-      - { unit: mediawiki-jobrunner.service, stop: 3s, confirm: 5s }
-      - { unit: certbot.timer, stop: 2s, confirm: 5s }
+      - { unit: follow-primary.timer, stop: 1s }
+      - { unit: php8.2-fpm.service, stop: 3s }
+      - { unit: mediawiki-jobrunner.service, stop: 3s }
+      - { unit: certbot.timer, stop: 2s }
     drain:
       exec: [/usr/local/bin/follow-primary, copy]
       rehearse: [/usr/local/bin/follow-primary, check]

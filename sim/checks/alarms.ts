@@ -4,7 +4,7 @@
  * service, an agent, or a link fault. Random packet loss, a witness's own pause and silent witnesses do not count as
  * reasons.
  */
-import { allTargets, type TargetKey } from "../../src/core/model/config.js";
+import { allTargets } from "../../src/core/model/config.js";
 import { DATA_TARGET } from "../../src/core/model/database/data.js";
 import type { State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
@@ -56,8 +56,9 @@ export function watchAlarms(world: World, hosts: Hosts): void {
   const tickedMs = new Map<string, number>();
   const limits = new Map(allTargets(config).map(({ key, target }) => [key, target]));
   const hasConfirm = allTargets(config).some(({ target }) => target.confirmMs !== undefined);
-  const count = (witness: string, target: TargetKey, isOk: boolean): void => {
-    const { fall = 1, rise = 1, confirmMs = 0 } = limits.get(target) ?? {};
+  const count = (witness: string, { target, result }: Probed): void => {
+    const { fall = 1, rise = 1, confirmMs = 0, lateMs } = limits.get(target) ?? {};
+    const isOk = result.kind === "ok";
     const one = results.get(`${witness} ${target}`) ?? {
       bad: 0,
       good: 0,
@@ -72,6 +73,8 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     if (one.bad === 0 || ownMs < one.badMs) one.badMs = ownMs;
     one.bad = isOk ? 0 : one.bad + 1;
     if (one.bad >= fall && ownMs - one.badMs >= confirmMs) one.isDown = true;
+    // After one probe has waited for that long, the next ones count before they end.
+    if (lateMs !== undefined && result.kind === "ambiguous") one.isDown = true;
     if (one.good >= rise) one.isDown = false;
     if (one.isDown) one.downMs = world.agenda.nowMs;
   };
@@ -139,7 +142,7 @@ export function watchAlarms(world: World, hosts: Hosts): void {
       if (input.kind === "beat") beatMs.set(`${id} ${input.name}`, world.agenda.nowMs);
       // A probe that could not be evaluated says nothing about the target.
       if (input.kind === "probed" && input.result.kind !== "failed" && !isOvertaken(process, input))
-        count(id, input.target, input.result.kind === "ok");
+        count(id, input);
     },
     onEffect: ({ id, incarnation, witness }, effect) => {
       if (effect.kind !== "probe") return;

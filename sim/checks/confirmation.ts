@@ -38,7 +38,9 @@ interface Probing {
 
 export function watchConfirmation(world: World): void {
   const targets = allTargets(world.options.config);
-  const confirmed = targets.filter(({ target }) => target.confirmMs !== undefined);
+  const confirmed = targets.filter(
+    ({ target }) => target.confirmMs !== undefined && target.lateMs === undefined,
+  );
   if (confirmed.length === 0 || targets.length > UNPACED_MAX) return;
   const configs = new Map(confirmed.map(({ key, target }) => [key, target]));
   const watches = new Map<Process, ProbeWatch>();

@@ -1,6 +1,6 @@
 /**
  * A crash or a freeze counts only if it is real, and a synced standby has every write (S5). A witness believes in a
- * crash only with `confirmCrash: false`, and after a refusal of its own.
+ * crash only after a refusal of its own, and neither with `confirmCrash: true` nor where a failover can lose writes.
  */
 import type { DataFacts, DataReply } from "../../src/core/model/database/data.js";
 import type { Host } from "../hosts/host.js";
@@ -91,7 +91,9 @@ function watchWitnesses(world: World, group: string): void {
       );
       if (own.length === 0) return;
       maySkip ||= [world.options.config, process.witness?.state.config].some((config) =>
-        config?.groups.some(({ id, data }) => id === group && data?.skipsConfirm),
+        config?.groups.some(
+          ({ id, data }) => id === group && data?.lossBytes == null && !data?.confirmsCrash,
+        ),
       );
       const checks = refusing.get(process) ?? new Map<string, boolean>();
       const crashed = own

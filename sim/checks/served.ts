@@ -5,8 +5,8 @@
  * - Once a gate or a database has refused the client for 8 s, no witness says "served".
  * - A witness *knows* of an outage while the site's agents report to it, or while it has a leader and a majority's
  *   probes of the site fail. After 15 s of the first, or 25 s of either, it says "not served". After 35 s in which it
- *   could send, somebody has paged. A planned move or a first start adds 30 s, and a held database restart 5 minutes.
- *   A group that has never started has no outage. Without a leader, a witness does not know of one while another site
+ *   could send, somebody has paged. A planned move or a first start adds 30 s, a restart that an agent reports 90 s,
+ *   and a held database restart 5 minutes. A group that has never started has no outage. Without a leader, a witness does not know of one while another site
  *   serves for a plan that it last saw running.
  * - The probes get 10 s of those times to reach a verdict. Where probes have been lost before, a silence rightly takes
  *   longer to count, so the times then wait at 10 s for the witnesses' opinions, whose speed S4 checks.
@@ -41,6 +41,7 @@ const BOUND_MS = {
   page: 35_000,
   detection: 10_000,
   plannedMove: 30_000,
+  restart: 90_000,
   heldRestart: 300_000,
 } as const;
 /** How often the client sends a request, and how often a witness is asked. A status costs far more. Unit: ms. */
@@ -84,6 +85,8 @@ export class ServedCheck {
   readonly #started = new Set<string>();
   /** By id: the groups whose gate or database refused the client at its last visit. */
   readonly #refusing = new Map<string, GroupConfig>();
+  /** By group and site: when an agent last reported a restart or a stop. */
+  readonly #restartedAtMs = new Map<string, number>();
   #visitedAtMs = 0;
 
   constructor(world: World, hosts: Hosts) {
@@ -97,6 +100,11 @@ export class ServedCheck {
     const { onStep } = hosts;
     hosts.onStep = (host, input, effects) => {
       onStep(host, input, effects);
+      for (const { group, service } of effects.flatMap((one) =>
+        one.kind === "report" ? one.report.groups : [],
+      ))
+        if (service && service.state !== "crashed")
+          this.#restartedAtMs.set(`${group} ${host.site}`, world.agenda.nowMs);
       // A gate may open and shut between two visits, and its agent rightly reports that it was open.
       const hasOpened = (group: GroupConfig): boolean => !isWatched(group, visit(world, hosts, group));
       if ([...this.#refusing.values()].some(hasOpened)) this.#visitAll();
@@ -252,6 +260,8 @@ export class ServedCheck {
     const database = this.#hosts.databases(id).find((one) => one.site === site);
     if (isHeld && database !== undefined && !(database.state === "primary" && database.isAnswering))
       return BOUND_MS.heldRestart;
+    const restartedMs = this.#world.agenda.nowMs - (this.#restartedAtMs.get(`${id} ${site}`) ?? -Infinity);
+    if (restartedMs < EVERY_MS.word) return BOUND_MS.restart;
     const isPlanned = plan === null || (plan.kind !== "failover" && plan.status === "running");
     return isPlanned ? BOUND_MS.plannedMove : 0;
   }

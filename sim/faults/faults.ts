@@ -5,7 +5,9 @@
  *
  * Witnesses are named w-a, w-b, …; a place of the network is a witness, "site a", or "names", the name server.
  */
+
 import type { DataJob } from "../../src/core/agent/database/job.js";
+import type { ServiceChange } from "../../src/core/model/agents/service-change.js";
 import type { StepName } from "../../src/core/model/state.js";
 import type { ClientRequest, Clients } from "../clients.js";
 import type { ConfigEdit } from "../config-edits.js";
@@ -136,6 +138,13 @@ export interface FaultParams {
   /** A process that the agent watches has ended. */
   readonly process_ends: { readonly agent: string };
 
+  /** The agent finds the unit behind the group's check `web` in that state. `isTrue`: the check fails meanwhile. */
+  readonly unit: {
+    readonly agent: string;
+    readonly group: string;
+    readonly state: ServiceChange["state"];
+    readonly isTrue: boolean;
+  };
   /** The host's services cannot be started, or stopped. `hasWatchdog`: a failed stop resets the host. */
   readonly services_fail: {
     readonly agent: string;

@@ -1,8 +1,30 @@
-/** What goes wrong with services under the lease. */
+/** What goes wrong with the units behind the checks, and with services under the lease. */
+import { SERVICE_STATES } from "../../src/core/model/agents/service-change.js";
 import { reset } from "../hosts/power.js";
 import type { Family } from "./faults.js";
 
-export const SERVICES: Family<"services_fail" | "deadline_pause"> = {
+export const SERVICES: Family<"unit" | "services_fail" | "deadline_pause"> = {
+  unit: {
+    weight: 6,
+    lastsMs: [200, 20_000],
+    draw: (dice, { agents, groups }) => ({
+      agent: dice.pick(agents),
+      group: dice.pick(groups),
+      state: dice.pick(SERVICE_STATES),
+      isTrue: dice.chance(0.8),
+    }),
+    begin: ({ world: { outside }, hosts, overlap }, { agent, group, state, isTrue }) => {
+      const host = hosts.host(agent);
+      const [change, target] = [{ state, what: "unit web.service" }, `${group}/${host.site}/web`];
+      host.setUnit(group, change);
+      const refuse = (): void => outside.set(target, "refused");
+      const answer = isTrue ? overlap(`unit ${target}`, refuse, () => outside.set(target, "up")) : undefined;
+      return () => {
+        if (host.units.get(group) === change) host.setUnit(group, null);
+        answer?.();
+      };
+    },
+  },
   services_fail: {
     weight: 6,
     lastsMs: [1000, 15_000],

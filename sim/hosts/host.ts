@@ -13,6 +13,7 @@ import type { SiteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agents/agent.js";
 import { SERVICES_FOUND } from "../../src/core/model/agents/agent.js";
 import type { FailsafeMessage } from "../../src/core/model/agents/failsafe.js";
+import type { ServiceChange } from "../../src/core/model/agents/service-change.js";
 import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
@@ -74,6 +75,8 @@ export class Host {
   readonly gates: ReadonlyMap<string, KernelGate>;
   readonly services = new Map<string, ServiceManager>();
   readonly databases = new Map<string, DatabaseJobs>();
+  /** By group: what the agent finds among the units when a witness prompts it. */
+  readonly units = new Map<string, ServiceChange>();
   readonly departures: Departures;
   /** Its databases are copies of another machine's, and the other sites know nothing of them. */
   readonly hasClonedData: boolean;
@@ -114,6 +117,8 @@ export class Host {
   /** The groups that the copy of a new cluster's file only observes. The cluster's first answer removes it. */
   founding: readonly string[] = [];
   #boots = 0;
+  /** The groups for which the running agent has been told of `units`. */
+  readonly #lookedAt = new Set<string>();
   #isUnable = false;
   #isRefusing = false;
   #isUnfenced = false;
@@ -300,6 +305,18 @@ export class Host {
       this.#when(() => this.#input(incarnation, { kind: "watched", group, watch: 0, absent }));
   }
 
+  setUnit(group: string, change: ServiceChange | null): void {
+    if (change === null) this.units.delete(group);
+    else this.units.set(group, change);
+    if (this.#lookedAt.delete(group)) this.#tellUnit(this.#incarnation, group);
+  }
+
+  #tellUnit(incarnation: number, group: string): void {
+    const change = this.units.get(group) ?? null;
+    if (change !== null) this.#lookedAt.add(group);
+    this.#when(() => this.#input(incarnation, { kind: "service", group, change }));
+  }
+
   /** Traffic of the group passes now. */
   passes(group: string): boolean {
     const gate = this.gates.get(group);
@@ -466,6 +483,7 @@ export class Host {
     this.#ending = null;
     this.#isStopped = false;
     this.#held = [];
+    this.#lookedAt.clear();
     for (const jobs of this.databases.values()) jobs.abandon();
     this.#midStep = null;
     for (const order of this.#orders.splice(0, this.#dice.between(0, this.#orders.length))) this.#do(order);
@@ -542,6 +560,8 @@ export class Host {
   hear(input: Extract<AgentInput, { kind: "reply" | "message" | "prompted" }>): void {
     const incarnation = this.#incarnation;
     this.#when(() => this.#input(incarnation, input.kind === "prompted" ? this.#look() : input));
+    for (const group of input.kind === "prompted" && this.isRunning ? this.units.keys() : [])
+      if (!this.#lookedAt.has(group)) this.#tellUnit(incarnation, group);
   }
 
   #look(): AgentInput {

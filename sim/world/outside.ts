@@ -12,8 +12,8 @@ import type { ProbeResult } from "../../src/core/model/observation.js";
 import type { Plan, StepKey, StepName, StepOutcome } from "../../src/core/model/state.js";
 import type { Fault } from "../../src/core/model/status/readiness.js";
 
-/** `flapping`: alternates between up and refused every `FLAP_MS`. */
-export type ServiceState = "up" | "refused" | "silent" | "wrong" | "slow" | "flapping";
+/** `flapping`: alternates between up and refused every `FLAP_MS`. `slow` never answers in time, `sluggish` after `SLUGGISH_MS`. */
+export type ServiceState = "up" | "refused" | "silent" | "wrong" | "slow" | "sluggish" | "flapping";
 /** `hangs`: nothing comes back. `asks_again`: exit code 75. */
 export type HookState = "works" | "fails" | "asks_again" | "hangs";
 
@@ -81,6 +81,7 @@ const EVERYBODY = "*";
 export const NAMES = "names";
 
 const FLAP_MS = 700;
+const SLUGGISH_MS = 1500;
 /** Maximum time that drivers let an answer wait for evaluation. Unit: ms. */
 export const EVALUATION_MS = 3000;
 /** Maximum untrusted text that the drivers pass on from one answer. Unit: characters. */
@@ -132,7 +133,7 @@ export class Outside {
     else if (state === "up") this.#seenBy.delete(`${witness} ${target}`);
     else this.#seenBy.set(`${witness} ${target}`, state);
     // Any other change closes the service's connections, even a reload that leaves it up.
-    if (state === "silent" || state === "slow") return;
+    if (state === "silent" || state === "slow" || state === "sluggish") return;
     for (const id of witness === null ? (this.#kept.get(target)?.keys() ?? []) : [witness]) {
       this.#kept.get(target)?.get(id)?.();
       this.#kept.get(target)?.delete(id);
@@ -177,8 +178,9 @@ export class Outside {
     const isFailing = this.#scriptOf(target, witness)?.answers.some(
       (answer) => answer === "wrong" || answer === "silent",
     );
+    const state = this.#services.get(target) ?? "up";
     return (
-      !isFailing && !this.#seenBy.has(`${witness} ${target}`) && (this.#services.get(target) ?? "up") === "up"
+      !isFailing && !this.#seenBy.has(`${witness} ${target}`) && (state === "up" || state === "sluggish")
     );
   }
 
@@ -205,7 +207,7 @@ export class Outside {
     if (refused) return { kind: "definite", rttMs, text: "connection refused" };
     if (state === "wrong") return { kind: "definite", rttMs, text: "status 500" };
     if (state === "silent" || state === "slow") return { kind: "ambiguous", text: "no answer" };
-    return { kind: "ok", rttMs, text: "200" };
+    return { kind: "ok", rttMs: state === "sluggish" ? rttMs + SLUGGISH_MS : rttMs, text: "200" };
   }
 
   /** The time beyond its timeout taken by the last probe, whose answer could not be evaluated. Unit: ms. */

@@ -16,6 +16,7 @@ import { Agent } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
 import type { HandoverState } from "../core/agent/handover-state.js";
 import type { AgentReport } from "../core/model/agents/agent.js";
+import { describeChange } from "../core/model/agents/service-change.js";
 import { lookup } from "../core/model/group.js";
 import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";
@@ -38,15 +39,20 @@ import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
 import { addressesFound, followFound, withServices } from "./host/found-addresses.js";
 import { LinuxHost } from "./host/host.js";
+import { isUpgrading } from "./host/package-manager.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
+import { RestartWatch } from "./host/systemd/restart-watch.js";
+import { ServiceUnits } from "./host/systemd/service-units.js";
 import { ShutdownDelay } from "./host/systemd/shutdown-delay.js";
+import { hasSystemd } from "./host/systemd/systemctl.js";
 import { type Look, watchProcess } from "./host/watch-process.js";
 import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";
 import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
 import { ListeningCheck } from "./listening/check.js";
+import { KnownListeners } from "./listening/known-listeners.js";
 import { UnfencedCheck } from "./listening/unfenced.js";
 import { watchMachineIds } from "./machine-ids.js";
 import { loadMembers, saveMembers } from "./members-file.js";
@@ -267,7 +273,18 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     end = resolve;
   });
   const listening = new ListeningCheck(config);
-  const unfenced = new UnfencedCheck(config);
+  const listeners = new KnownListeners();
+  const unfenced = new UnfencedCheck(config, listeners);
+  const units = new ServiceUnits(groups, listeners);
+  const restarts = new RestartWatch({
+    units,
+    served: () =>
+      lastReport?.groups.flatMap((one) => (one.serving !== null || one.ungated ? one.group : [])) ?? [],
+    onChange: (group, change) => {
+      runtime.post({ kind: "service", group, change });
+      if (change !== null) log.info({ event: "watch", group }, `${group}: ${describeChange(change)}`);
+    },
+  });
   const fences = new Map(groups.map(({ group, ports }) => [group, ports && reportedPorts(ports)]));
   const indirect = new Set(
     groups.flatMap(({ group, keepalived }) => (keepalived === undefined ? [] : group)),
@@ -311,6 +328,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     },
     onPorts: (ports) => {
       listening.onPorts(ports);
+      units.onPorts(ports);
       preflight.onPortsChanged();
     },
     onReply: (reply) => {
@@ -319,7 +337,10 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     },
     onMessage: (message, isDirect) => runtime.post({ kind: "message", message, isDirect }),
     onReconnected: () => runtime.post({ kind: "reconnected" }),
-    onPrompted: () => runtime.post({ kind: "prompted", running: runningNow(looks) }),
+    onPrompted: () => {
+      runtime.post({ kind: "prompted", running: runningNow(looks) });
+      restarts.onPrompted();
+    },
     onOrder: (order) => balancers.carryOut(order),
     onLeaveQuery: async (query) => lastReport && answerLeave(departures, lastReport, query),
     // Neighbours may have learnt something else while the link was down.
@@ -427,7 +448,8 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     void database.watch((facts) => {
       if (facts.role !== role || facts.following !== following) preflight.onDatabaseChanged();
       ({ role, following } = facts);
-      runtime.post({ kind: "data_read", group, facts });
+      const upgrading = facts.role === "stopped" && isUpgrading() && { isUpgrading: true as const };
+      runtime.post({ kind: "data_read", group, facts: { ...facts, ...upgrading } });
     }, ending.signal);
   }
   void followFound(groups, host, found, (now) => runtime.post({ kind: "found", found: now }), ending.signal);
@@ -436,6 +458,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     () => {
       shutdown.install();
       preflight.start();
+      if (hasSystemd() && groups.length > 0) void restarts.run(ending.signal);
       watchProcesses(config, runtime, preflight, looks, absentUnits, log, ending.signal);
     },
     note !== undefined || openGates.size > 0 ? HEAD_START_MS : 0,
@@ -494,7 +517,11 @@ function watchProcesses(
         if (found.kind === "unknown") return;
         const absent = found.kind === "absent" ? found.why : null;
         if (absent !== null && watch.kind === "unit") absentUnits.set(absent, watch.name);
-        runtime.post({ kind: "watched", group, watch: at, absent });
+        // A process under `watch` counts as failed at once, because that is what the key is for.
+        const change = found.kind === "absent" &&
+          watch.toleratesCrash &&
+          found.state && { state: found.state, what: describeWatch(watch) };
+        runtime.post({ kind: "watched", group, watch: at, absent, ...(change && { change }) });
         const state = found.kind === "restarting" ? "is being restarted by systemd" : "runs";
         log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} ${state}`}`);
       };

@@ -37,7 +37,7 @@ export const serviceSchema = z.strictObject({
   ),
   confirm: optional(
     duration({ minMs: 0, maxMs: 3_600_000 }),
-    "How long it may be inactive, as during a restart by hand, before the site counts as down. A restart by the unit's own `Restart` does not count.",
+    "How long it may be inactive before the site counts as down. A [restart or an orderly stop](concepts/when-a-group-moves.md) is waited for in any case.",
     durationDefault(DEFAULTS.agent.watchConfirmMs),
   ),
 });

@@ -226,6 +226,8 @@ function buildSteps(section: NonNullable<GroupSection["steps"]>, usual: RetryCon
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
   const { heartbeat, weight } = target;
   const confirmMs = heartbeat === undefined ? (target.confirm ?? probes.confirm) : undefined;
+  const timeoutMs = target.timeout ?? probes.timeout;
+  const lateMs = heartbeat === undefined && timeoutMs === undefined ? profile.probe.lateMs : undefined;
   return {
     id,
     required: (target.required ?? (target.passesAt === undefined && weight === undefined)) === true,
@@ -235,7 +237,8 @@ function buildTarget(id: string, target: TargetSection, { profile, probes }: Gro
     ...(weight === undefined ? {} : { weight }),
     probe: buildProbe(target),
     intervalMs: heartbeat?.every ?? target.interval ?? probes.interval ?? profile.probe.intervalMs,
-    timeoutMs: target.timeout ?? probes.timeout ?? profile.probe.timeoutMs,
+    timeoutMs: timeoutMs ?? profile.probe.timeoutMs,
+    ...(lateMs === undefined ? {} : { lateMs }),
     fall: target.fall ?? probes.fall ?? profile.probe.fall,
     ...(confirmMs === undefined ? {} : { confirmMs }),
     rise: target.rise ?? probes.rise ?? profile.probe.rise,
@@ -245,7 +248,8 @@ function buildTarget(id: string, target: TargetSection, { profile, probes }: Gro
 
 function buildClient(client: NonNullable<GroupSection["client"]>): ClientCheck {
   const { interval = DEFAULTS.client.intervalMs, timeout = DEFAULTS.client.timeoutMs } = client;
-  return { probe: buildSentProbe(client), intervalMs: interval, timeoutMs: timeout };
+  const late = client.timeout === undefined && { lateMs: DEFAULTS.client.lateMs };
+  return { probe: buildSentProbe(client), intervalMs: interval, timeoutMs: timeout, ...late };
 }
 
 function buildAnnounce({

@@ -1,5 +1,7 @@
 /** A group's `data`: how much a failover of its database may lose. */
+
 import { z } from "zod";
+import { RESTART_WAIT_MS, SILENCE_WAIT_MS } from "../core/model/agents/service-change.js";
 import { type GroupConfig, isRequiredOfPrimary } from "../core/model/config.js";
 import type { DataConfig } from "../core/model/database/data.js";
 import { BYTE_UNITS } from "../core/model/database/text.js";
@@ -7,7 +9,7 @@ import type { Warn } from "../schema/advice-codes.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault, optional } from "../schema/describe.js";
 import { type Finding, findingAt, type Path } from "../schema/problem.js";
-import { flag, leaf, Malformed, outOfBounds, Refused, timeLimit } from "../schema/values.js";
+import { duration, flag, leaf, Malformed, outOfBounds, Refused, timeLimit } from "../schema/values.js";
 
 const LOSS_MAX = 1024 ** 4;
 
@@ -47,8 +49,13 @@ export const dataSchema = z.strictObject({
   ),
   confirmCrash: optional(
     flag,
-    "With `loss: none`, `false` lets a [crashed PostgreSQL](reference/databases.md#a-crashed-or-frozen-primary) fail over to a synced standby without waiting for `confirm`. The guided setup writes that.",
-    { default: true },
+    "With `loss: none`, `true` makes a [crash](concepts/when-a-group-moves.md) wait for `confirm` like any other failure.",
+    { default: false },
+  ),
+  wait: optional(
+    duration({ minMs: 0, maxMs: RESTART_WAIT_MS }),
+    "With an amount under `loss`: how long a [silent primary](concepts/when-a-group-moves.md) is waited for, because a failover could lose its last writes.",
+    durationDefault(SILENCE_WAIT_MS),
   ),
   apply: optional(
     timeLimit,
@@ -63,6 +70,8 @@ export function buildData(section: z.output<typeof dataSchema>): DataConfig {
     applyMs: section.apply ?? DEFAULTS.data.applyMs,
     ...(section.strict && { isStrict: true }),
     ...(section.confirmCrash === false && { skipsConfirm: true }),
+    ...(section.confirmCrash === true && section.loss === "none" && { confirmsCrash: true }),
+    ...(section.wait !== undefined && { waitMs: section.wait }),
   };
 }
 
@@ -101,6 +110,15 @@ export function checkData(
         "needs synchronous replication, because a restart loses less than an asynchronous failover",
         "Write `loss: none`, or leave out `confirmCrash`.",
         "false",
+      ),
+    );
+  if (data.waitMs !== undefined && data.lossBytes === null)
+    findings.push(
+      findingAt(
+        "contradiction",
+        [...path, "data", "wait"],
+        "has no effect, because a failover with `loss: none` loses no write",
+        "Leave out `wait`.",
       ),
     );
   if (onDrainFailure === "skip")

@@ -5,7 +5,9 @@
  */
 
 import { memoize } from "../core/base/memoize.js";
+import { SILENCE_WAIT_MS } from "../core/model/agents/service-change.js";
 import {
+  answerLimitMs,
   type ClusterConfig,
   type DnsRecordSet,
   type GroupConfig,
@@ -72,14 +74,17 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
     ...group,
     sites: null,
     client:
-      probed === probes ? group.client : before.client && after.client && { ...group.client, probe: null },
+      probed === probes
+        ? group.client && withOneLimit(group.client)
+        : before.client && after.client && group.client && { ...withOneLimit(group.client), probe: null },
     failsafe: group.failsafe ?? "standbys",
     ...(group.data && {
       data: {
         loss: group.data.lossBytes === null ? "none" : formatBytes(group.data.lossBytes),
         applyMs: group.data.applyMs,
         strict: group.data.isStrict === true,
-        confirmCrash: group.data.skipsConfirm !== true,
+        confirmCrash: group.data.confirmsCrash === true,
+        waitMs: group.data.waitMs ?? SILENCE_WAIT_MS,
       },
     }),
   });
@@ -103,7 +108,10 @@ function ofSite(site: string, before: GroupSite | undefined, after: GroupSite | 
     if (next === undefined) return [`one check fewer at ${site}: ${id}`];
     if (old === undefined) return [`one more check at ${site}: ${id} (${probeText(next)})`];
     const isProbeChanged = probeText(old) !== probeText(next);
-    const rest = (target: TargetConfig): object => (isProbeChanged ? { ...target, probe: null } : target);
+    const rest = (target: TargetConfig): object => ({
+      ...withOneLimit(target),
+      ...(isProbeChanged && { probe: null }),
+    });
     const probeChange = isProbeChanged ? [`${probeText(old)} → ${probeText(next)}`] : [];
     return [...probeChange, ...ofValues("", rest(old), rest(next))].map(
       (text) => `check ${id} at ${site}: ${text}`,
@@ -115,6 +123,12 @@ function ofSite(site: string, before: GroupSite | undefined, after: GroupSite | 
     ...ofRecords(before.records, after.records).map((text) => `at ${site}, ${text}`),
     ...ofValues("", others(before), others(after)).map((text) => `at ${site}, ${text}`),
   ];
+}
+
+/** People know a check's two time limits as one key. */
+function withOneLimit(check: Pick<TargetConfig, "timeoutMs" | "lateMs">): object {
+  const { lateMs: _, ...rest } = check;
+  return { ...rest, timeoutMs: answerLimitMs(check) };
 }
 
 function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet[]): string[] {

@@ -22,7 +22,33 @@ export function withModesInForce(
   return isSame ? read : withConfig(read, { ...read.config, groups });
 }
 
-/** For a text that the cluster already runs on: without `tls`, it has the setting in force. */
+/** For a text that the cluster already runs on: what it leaves unsaid has the meaning in force. */
+export function withDefaultsInForce(read: AcceptedConfig, inForce: ClusterConfig): AcceptedConfig {
+  const isOf050 = JSON.stringify(asRead050(inForce).groups) === JSON.stringify(inForce.groups);
+  return withTlsInForce(isOf050 ? withFormerDefaults(read) : read, inForce);
+}
+
+/** For a cluster whose log cannot hold what `asRead050` leaves out. */
+export function withFormerDefaults(read: AcceptedConfig): AcceptedConfig {
+  return withConfig(read, asRead050(read.config));
+}
+
+/** Without what 0.5.0 did not derive from the same text. */
+export function asRead050(config: ClusterConfig): ClusterConfig {
+  const without = <T extends object>(value: T, key: keyof T): T => {
+    const { [key]: _, ...rest } = value;
+    return rest as T;
+  };
+  const groups = config.groups.map((group) => ({
+    ...group,
+    sites: group.sites.map((at) => ({ ...at, targets: at.targets.map((one) => without(one, "lateMs")) })),
+    ...(group.data && { data: without(group.data, "confirmsCrash") }),
+    ...(group.client && { client: without(group.client, "lateMs") }),
+  }));
+  return { ...config, groups };
+}
+
+/** For an edit of the text in force: without `tls`, it keeps the cluster's setting. */
 export function withTlsInForce(read: AcceptedConfig, { tls }: ClusterConfig): AcceptedConfig {
   if (read.statesTls || read.config.tls === undefined) return read;
   const { tls: _, ...plain } = read.config;

@@ -24,8 +24,8 @@ const probeShape = {
   ),
   timeout: optional(
     duration({ minMs: 10, maxMs: 600_000 }),
-    "The time limit for the whole probe.",
-    profileDefault(({ probe }) => probe.timeoutMs),
+    "The time limit for the whole probe. A stated limit is also the [pace at which a silence is confirmed](concepts/detection.md#refusal-and-silence).",
+    profileDefault(({ probe }) => probe.lateMs ?? probe.timeoutMs),
   ),
   fall: optional(
     integer(1, 100),
@@ -137,7 +137,7 @@ export const clientSchema = z
     timeout: optional(
       duration({ minMs: 10, maxMs: 600_000 }),
       "The time limit for the whole probe, including the lookup of the name.",
-      durationDefault(DEFAULTS.client.timeoutMs),
+      durationDefault(DEFAULTS.client.lateMs),
     ),
   })
   .superRefine(exactlyOne(Object.keys(clientKinds)), always)

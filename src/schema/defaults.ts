@@ -14,6 +14,8 @@ export interface Profile {
   readonly probe: {
     readonly intervalMs: number;
     readonly timeoutMs: number;
+    /** As in `TargetConfig`. */
+    readonly lateMs?: number;
     readonly fall: number;
     readonly rise: number;
     readonly falseAlarm: number;
@@ -36,7 +38,7 @@ export const PROFILES: { readonly [Name in Timings["profile"]]: Profile } = {
       viewIntervalMs: 1000,
       viewTimeoutMs: 5000,
     },
-    probe: { intervalMs: 1000, timeoutMs: 500, ...PROBE },
+    probe: { intervalMs: 1000, timeoutMs: 500, lateMs: 5000, ...PROBE },
     stabilityMs: 10_000,
     holdDownMs: 60_000,
     ttlSeconds: 10,
@@ -70,7 +72,7 @@ export const DEFAULTS = {
   /** Route 53 takes up to a minute to bring a change to all its servers. */
   route53TimeoutMs: 120_000,
   notify: { timeoutMs: 10_000, gatherMs: 2000, flapWindowMs: 600_000 },
-  client: { intervalMs: 1000, timeoutMs: 3000 },
+  client: { intervalMs: 1000, timeoutMs: 3000, lateMs: 5000 },
   verifyTimeoutMs: 30_000,
   retry: { limit: 5, backoffMs: 500, backoffMaxMs: 10_000 },
   dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5 },

@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfCluster } from "../config/commands.js";
 import { witnessCost } from "../config/cost.js";
-import { withTlsInForce } from "../config/inherit.js";
+import { withDefaultsInForce } from "../config/inherit.js";
 import { loadInChild, parseInChild } from "../config/load-in-child.js";
 import type { LocalConfig } from "../config/local-file.js";
 import { readConfigText } from "../config/read-file.js";
@@ -259,7 +259,7 @@ async function run(
   const stored = storedState(restored);
   const own =
     loaded.own && stored.config
-      ? { ...loaded.own, ...withTlsInForce(loaded.own, stored.config) }
+      ? { ...loaded.own, ...withDefaultsInForce(loaded.own, stored.config) }
       : loaded.own;
   const settings = await settingsAtStart({ ...loaded, own }, stored, restored.diskId, log);
   const refusal = own && (await startRefusal({ own, settings, isNew: stored.config === null, dataDir }));

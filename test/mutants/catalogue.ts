@@ -27,6 +27,7 @@ import { MOVES } from "./catalogue/moves.js";
 import { NEW_SITE } from "./catalogue/new-site.js";
 import { NOTIFICATIONS } from "./catalogue/notifications.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
+import { PATIENCE } from "./catalogue/patience.js";
 import { PRESENT } from "./catalogue/present.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
@@ -57,6 +58,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...NEW_SITE,
   ...DRAIN,
   ...SHUTDOWN,
+  ...PATIENCE,
   ...COLD_STANDBY,
   ...READINESS,
   ...TICKETS,

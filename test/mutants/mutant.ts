@@ -54,6 +54,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   E: "Reads and leases",
   F: "Storage and process",
   P: "Detection, decisions and plans",
+  PA: "Restarts, slow sites and blips",
   W: "The new site of a plan",
   DR: "The drain of requests",
   SH: "Orderly shutdowns",

@@ -23,7 +23,7 @@ const withRareProbes = withGroups((group) => ({
 }));
 
 function sceneOf(seed: number, loss: number | "none" = "none", shape: Partial<ClusterShape> = {}): DataScene {
-  const settings = { confirmMs: CONFIRM_MS, dataSkipsConfirm: loss === "none", ...shape };
+  const settings = { confirmMs: CONFIRM_MS, ...shape };
   const scene = new DataScene(seed, loss, settings, withRareProbes).settlesAt("a");
   scene.world.network.strayShare = 0;
   scene.world.run(5 * INTERVAL_MS);
@@ -67,12 +67,12 @@ scenario("a reported crash waits neither for `confirm` nor for the next probe", 
   });
   scene.at("a").crash();
   scene.until("the crash is reported", () => isReported, 300);
-  failsOver(scene, 150, /its database has crashed/);
+  failsOver(scene, 150, /the database has crashed/);
 });
 
-scenario("a crash keeps `confirm` without the key, and so do a restart and a clean stop", (seed) => {
-  for (const cause of ["without the key", "restart", "stop"]) {
-    const scene = sceneOf(seed, "none", { dataSkipsConfirm: cause !== "without the key" });
+scenario("a crash keeps `confirm` with `confirmCrash`, and so do a restart and a clean stop", (seed) => {
+  for (const cause of ["confirmCrash", "restart", "stop"]) {
+    const scene = sceneOf(seed, "none", { dataConfirmsCrash: cause === "confirmCrash" });
     if (cause === "stop") scene.at("a").shutDown();
     else scene.at("a").crash(cause === "restart");
     staysUp(scene, CONFIRM_MS - 100);
@@ -106,7 +106,7 @@ scenario("a crash at both sites moves nothing at once", (seed) => {
 });
 
 longScenario("a frozen primary gives way to a synced standby, and rejoins", (seed) => {
-  const scene = sceneOf(seed, "none", { dataSkipsConfirm: false });
+  const scene = sceneOf(seed, "none", { dataConfirmsCrash: true });
   scene.at("a").ailments.add("frozen");
   staysUp(scene, FROZEN_MS - 1500);
   failsOver(scene, 4000, /its database is frozen/);

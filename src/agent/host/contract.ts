@@ -6,7 +6,9 @@
  * the end of a lease needs no action: the kernel shuts the gate at the armed time, whatever has happened to this
  * process.
  */
+
 import type { AgentEffect, HookOrder } from "../../core/agent/contract.js";
+import type { ServiceState } from "../../core/model/agents/service-change.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { HostError } from "./host-error.js";
 import type { AdoptedGate } from "./nftables/adoption.js";
@@ -43,7 +45,8 @@ export type Found =
   | { readonly kind: "running"; readonly pid: number | null }
   /** systemd is restarting the unit by design. */
   | { readonly kind: "restarting" }
-  | { readonly kind: "absent"; readonly why: string }
+  /** `state`: for a unit, what is happening to it. */
+  | { readonly kind: "absent"; readonly why: string; readonly state?: ServiceState }
   /** This host could not tell. */
   | { readonly kind: "unknown"; readonly why: string };
 

@@ -1,10 +1,12 @@
 /** Finds the process behind a pid file, a name, a systemd unit or a container. Linux only: it reads /proc. */
+
 import { readFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import type { ProcessWatch } from "../../config/host-config.js";
 import type { CommandResult } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX } from "../../io/limits/host.js";
 import type { Found } from "./contract.js";
+import { isUpgrading } from "./package-manager.js";
 import { readUnit } from "./systemd/systemctl.js";
 import { UnitWatch, WATCHED_PROPERTIES } from "./systemd/unit-watch.js";
 import { tryTool } from "./tools.js";
@@ -83,7 +85,7 @@ async function byUnit(name: string, history: UnitWatch): Promise<Found> {
   const result = await tryTool("systemctl", ["show", `--property=${WATCHED_PROPERTIES.join()}`, "--", name]);
   const unit = readUnit(result.output);
   if (unit.ActiveState === "") return noAnswer("systemctl", result);
-  return history.judge(unit, performance.now());
+  return history.judge(unit, performance.now(), isUpgrading);
 }
 
 async function byContainer(name: string): Promise<Found> {

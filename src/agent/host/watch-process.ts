@@ -31,7 +31,7 @@ export async function watchProcess(
 ): Promise<void> {
   let reported = "";
   const report = (found: Found): void => {
-    const text = "why" in found ? found.why : found.kind;
+    const text = JSON.stringify({ ...found, pid: null });
     if (text !== reported && !signal.aborted) onFound(found);
     reported = text;
   };
@@ -60,7 +60,10 @@ export async function watchProcess(
     if (!hasEnded) continue;
     ended = pid;
     if (!isManaged) continue;
-    const answer = await (history.mayRestart ? finding : Promise.race([finding, pause(SUCCESSOR_MS)]));
+    // Only systemd can tell a managed unit's restart from its crash.
+    const answer = await (history.mayRestart || watch.toleratesCrash
+      ? finding
+      : Promise.race([finding, pause(SUCCESSOR_MS)]));
     if (answer === undefined || answer.kind === "unknown") report(mainEnded);
   }
 }

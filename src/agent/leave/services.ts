@@ -63,8 +63,8 @@ export async function releaseServices(
   if (role === "primary") {
     for (const { unit } of listed) await enable(unit.Id);
     // Without its mount a service would write to the wrong disk.
-    for (const { unit, needs } of bindings)
-      if (needs.endsWith(".mount")) await addLink(`${unit.Id}.requires`, needs);
+    for (const { unit, mount } of bindings)
+      if (mount !== undefined) await addLink(`${unit.Id}.requires`, mount);
     // Only after a reboot or a lapse has any stopped. The drop-ins still give the order.
     const stopped = namesOf(listed.filter(({ unit }) => !isActive(unit) && !isRestarting(unit)));
     if (stopped.length > 0) await start(stopped);

@@ -2,14 +2,15 @@
  * Finds the ports of a service that its fence leaves open, as when HTTP/3 is switched on after `join`. It never shuts
  * one, since that could cut off clients that nobody has thought of. The group is not ready until a person decides.
  */
+
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { PortFence, PortRange } from "../../config/host-config.js";
 import { formatRanges, namedPorts, rangeOf } from "../../config/ports.js";
 import { PORT_UNFENCED } from "../../core/model/status/readiness.js";
 import type { GroupFault } from "../host/preflight-checks.js";
-import { type PublicSocket, publicSockets } from "../host/public-sockets.js";
 import { hasSystemd } from "../host/systemd/systemctl.js";
-import { findOwners, type Listener } from "./owners.js";
+import { KnownListeners } from "./known-listeners.js";
+import type { Listener } from "./owners.js";
 import { type HostPorts, unfencedOf } from "./service-ports.js";
 
 /** So that the remedy fits into a fault's message. The other ports are named once these are dealt with. */
@@ -20,21 +21,17 @@ type Host = HostPorts & Pick<AgentConfig, "file">;
 
 export class UnfencedCheck {
   readonly #host: Host;
-  #sockets: readonly PublicSocket[] = [];
-  #known: { readonly inodes: string; readonly faults: GroupFault[] } | null = null;
+  readonly #listeners: KnownListeners;
 
-  constructor(host: Host) {
+  constructor(host: Host, listeners = new KnownListeners()) {
     this.#host = host;
+    this.#listeners = listeners;
   }
 
-  /** Starts no program while the host has the same sockets. Rejects when inconclusive. */
+  /** Rejects when inconclusive. */
   async faults(): Promise<GroupFault[]> {
     if (this.#host.groups.every(({ ports }) => ports === null)) return [];
-    this.#sockets = await publicSockets(this.#sockets);
-    const inodes = String(this.#sockets.map(({ inode }) => inode).sort());
-    if (this.#known?.inodes !== inodes)
-      this.#known = { inodes, faults: unfencedFaults(this.#host, await findOwners(this.#sockets)) };
-    return this.#known.faults;
+    return unfencedFaults(this.#host, await this.#listeners.read());
   }
 }
 

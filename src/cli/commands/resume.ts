@@ -3,8 +3,8 @@
  */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
-import { type ChangeOptions, groupArgument, withChangeOptions } from "../request/options.js";
-import { writeAndPrint } from "../request/write.js";
+import { type ResumeOptions, resume } from "../follow/resume.js";
+import { groupArgument, withChangeOptions } from "../request/options.js";
 
 export function registerResume(program: Command, cli: Cli, user: string): void {
   const command = program
@@ -12,8 +12,9 @@ export function registerResume(program: Command, cli: Cli, user: string): void {
     .description(
       "allow automatic switches of a group again, and skip the epochs of a cluster that was replaced",
     )
-    .addArgument(groupArgument());
-  withChangeOptions(command, user).action(async (group: string, options: ChangeOptions) => {
-    await writeAndPrint({ kind: "resume", group, by: options.by }, options, cli);
-  });
+    .addArgument(groupArgument())
+    .option("-y, --yes", "do not ask, even if the group would fail over at once", false);
+  withChangeOptions(command, user).action((group: string, options: ResumeOptions) =>
+    resume(group, options, cli),
+  );
 }

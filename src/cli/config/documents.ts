@@ -6,7 +6,7 @@ import type { AdminConnection } from "../../client/connection.js";
 import { AdminError } from "../../client/error.js";
 import { type AcceptedConfig, parseConfig } from "../../config/config.js";
 import { type Difference, differencesOf, isSame } from "../../config/difference.js";
-import { withModesInForce, withTlsInForce } from "../../config/inherit.js";
+import { withDefaultsInForce, withModesInForce } from "../../config/inherit.js";
 import { withVersionLine } from "../../config/stored-text.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
@@ -112,7 +112,7 @@ export async function compare(
       return to === undefined ? withModesInForce(file, await inForce()).config : file.config;
     }
     const { document, report } = await fetchConfigText(client, Number(name));
-    return withTlsInForce(readText(document, `version ${name}`), settingsOf(report)).config;
+    return withDefaultsInForce(readText(document, `version ${name}`), settingsOf(report)).config;
   };
   if (to !== undefined) return { differences: differencesOf(await read(from), await read(to)) };
   const next = await read(from);

@@ -7,7 +7,6 @@ const USUAL_SIZE = "16MB";
 
 export interface DataSection {
   readonly loss: string;
-  readonly confirmCrash?: false;
 }
 
 /** Resolves with the group's `data` block. `given`: the value of `--loss`. Throws `CliError`. */
@@ -29,6 +28,5 @@ export async function askLoss(
     : "Writes do not wait for the standby, and one that is further behind than this does not take over.";
   const text = `${choice}\nWhat may a failover lose: ${canWait ? "none, or " : ""}a size?`;
   const usual = canWait ? "none" : USUAL_SIZE;
-  const loss = await prompter.ask({ flag: "--loss <amount>", text, parse }, usual, given);
-  return loss === "none" ? { loss, confirmCrash: false } : { loss };
+  return { loss: await prompter.ask({ flag: "--loss <amount>", text, parse }, usual, given) };
 }

@@ -5,7 +5,6 @@ import { formatHostPort } from "../../io/net/host-port.js";
 import { DEFAULTS } from "../../schema/defaults.js";
 import { formatDuration } from "../../schema/values.js";
 import type { Zone } from "./look-dns.js";
-import { CHECK_TIMEOUT_MS } from "./look-service.js";
 
 export const PORTS = { peer: 7400, admin: 7401, metrics: 7402, dashboard: 7403 } as const;
 
@@ -18,7 +17,7 @@ const REQUESTS = "2s";
 /** Added to the units' own time, so that a short lapse of the lease stops none of them. Unit: ms. */
 const GRACE_MS = 10_000;
 
-export const PROBES = { confirm: CONFIRM, timeout: formatDuration(CHECK_TIMEOUT_MS) } as const;
+export const PROBES = { confirm: CONFIRM } as const;
 
 /** Marks the probe as the guided setup's own. */
 export const PROBE_COMMENT = " `pointsman enable` removes this unless every witness reaches the address";

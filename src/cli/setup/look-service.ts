@@ -1,17 +1,16 @@
 /** Finds a health check that a site passes, with the witnesses' own prober. */
+
 import { isIP, isIPv6 } from "node:net";
 import { buildProbe } from "../../config/probe-build.js";
 import { targetSchema } from "../../config/target-schema.js";
 import { oneLine } from "../../io/log/printable.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { createProber } from "../../kinds/checks/prober.js";
+import { DEFAULTS } from "../../schema/defaults.js";
 import { refuse } from "./prompt.js";
 
 /** The URL as clients would write it, or a port that only has to accept connections. */
 export type Check = URL | number;
-
-/** Twice the default, since the tie-breaker may need a TLS handshake from far away. */
-export const CHECK_TIMEOUT_MS = 1000;
 
 /** The check as the configuration has it, for a site with these hosts. One host that passes is enough. */
 export function targetOf(check: Check, hosts: readonly string[]): object {
@@ -36,7 +35,7 @@ export async function failureOf(target: object): Promise<string | null> {
   const prober = createProber();
   // The first attempt also loads the trusted certificates.
   for (let tries = 1; ; tries++) {
-    const { kind, text } = await prober.run(buildProbe(read.data), CHECK_TIMEOUT_MS);
+    const { kind, text } = await prober.run(buildProbe(read.data), DEFAULTS.client.lateMs);
     if (kind !== "ok" && kind !== "definite" && tries < 3) continue;
     prober.close();
     return kind === "ok" ? null : oneLine(text);

@@ -22,6 +22,7 @@ import type {
 import { AgentPace } from "../model/agents/agent-pace.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/agents/lease.js";
 import type { LeaveOrder } from "../model/agents/leave.js";
+import type { ServiceChange } from "../model/agents/service-change.js";
 import { lookup } from "../model/group.js";
 import { cutFaultText, FAULTS_MAX, type HostFault, worstHostFaults } from "../model/status/readiness.js";
 import { AgentContext } from "./agent-context.js";
@@ -42,6 +43,7 @@ import { Leaving } from "./leaving.js";
 import { Orders } from "./orders.js";
 import { type FailsafeGroup, PromiseExchange } from "./promise-exchange.js";
 import { Promises } from "./promises.js";
+import { serviceClaim } from "./service-claim.js";
 import { Services } from "./services.js";
 import { Shutdown } from "./shutdown.js";
 import { Watches, type WatchRule } from "./watches.js";
@@ -92,6 +94,7 @@ interface HeldGroup extends FailsafeGroup {
   ended: Epoch | null;
   /** What the last preflight check found. */
   faults: readonly HostFault[];
+  unitChange: ServiceChange | null;
 }
 
 type Restored = Extract<AgentInput, { kind: "restored" }>;
@@ -159,6 +162,7 @@ export class Agent {
       ordered: [],
       ended: null,
       faults: [],
+      unitChange: null,
     };
     const watches = new Watches(lookup(this.#options.watches ?? {}, id) ?? []);
     // The incarnation is random, so it also serves as a new token.
@@ -237,7 +241,11 @@ export class Agent {
       case "watched":
         return this.#groups
           .find(({ id }) => id === input.group)
-          ?.watches.onWatched(input.watch, input.absent, monoMs);
+          ?.watches.onWatched(input.watch, input.absent, monoMs, input.change);
+      case "service":
+        for (const group of this.#groups) if (group.id === input.group) group.unitChange = input.change;
+        this.#context.isReportDue = true;
+        return;
       case "shutdown":
         return this.#shutdown.begin(this.#seq + 1, monoMs);
       case "stop":
@@ -642,6 +650,7 @@ export class Agent {
     reply,
     isRefusing,
     faults: checked,
+    unitChange,
   }: HeldGroup): AgentGroupReport {
     const faults = worstHostFaults([...(services?.faults ?? []), ...(database?.faults ?? []), ...checked]);
     const { promotion } = orders;
@@ -653,7 +662,16 @@ export class Agent {
       services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion);
     const onDisk = [durable, ...[...this.#writing.values()].map((memory) => memory[id])];
     const isUngated = !gate.isInEffect || onDisk.some((one) => one?.ungated === true);
+    const trouble = isRefusing
+      ? "it has seen a later switch than the witnesses know of"
+      : (gate.trouble(this.#monoMs) ??
+        // A failed promotion is the plan's to report, and must not keep the site from another attempt.
+        (reply?.serve === true ? services?.trouble : null) ??
+        database?.trouble ??
+        watches.trouble);
+    const service = serviceClaim({ database, watches, unitChange }, trouble, this.#monoMs);
     return {
+      ...(service && { service }),
       ...(isUngated && { ungated: true }),
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
@@ -666,13 +684,7 @@ export class Agent {
       renew: gate.ask,
       serving: gate.serving(this.#monoMs),
       released: isStopped({ services, database }) ? gate.released : NONE,
-      trouble: isRefusing
-        ? "it has seen a later switch than the witnesses know of"
-        : (gate.trouble(this.#monoMs) ??
-          // A failed promotion is the plan's to report, and must not keep the site from another attempt.
-          (reply?.serve === true ? services?.trouble : null) ??
-          database?.trouble ??
-          watches.trouble),
+      trouble,
       outcomes: drain.outcomesOf(database?.outcomesOf(ordered[0]?.key, outcomes) ?? outcomes),
     };
   }

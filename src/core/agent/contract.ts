@@ -18,6 +18,7 @@ import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport, PeerAgent } from "../model/agents/agent.js";
 import type { FailsafeMessage } from "../model/agents/failsafe.js";
 import type { Departure, DepartureReport } from "../model/agents/leave.js";
+import type { ServiceChange } from "../model/agents/service-change.js";
 import type { DataFacts } from "../model/database/data.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
 import type { HostFault } from "../model/status/readiness.js";
@@ -126,7 +127,11 @@ export type AgentInput =
       readonly group: string;
       readonly watch: number;
       readonly absent: string | null;
+      /** For an absent managed unit: what is happening to it. */
+      readonly change?: ServiceChange;
     }
+  /** What the host has found that would explain the group's failing checks; null: nothing. */
+  | { readonly kind: "service"; readonly group: string; readonly change: ServiceChange | null }
   /** The host has begun to shut down, and keeps everything running until `let_shut_down`. */
   | { readonly kind: "shutdown" }
   /** The process was asked to stop: everything is closed, then `halt`. */

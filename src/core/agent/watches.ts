@@ -2,6 +2,7 @@
  * The processes that a group needs on this host. If one exits, the agent reports trouble, which the witnesses count as
  * its site being down. No gate is closed: if no other site can take over, the remaining processes keep serving.
  */
+import type { ServiceChange } from "../model/agents/service-change.js";
 import { cutFaultText } from "../model/status/readiness.js";
 
 /** When the absence of one process counts. */
@@ -12,17 +13,25 @@ export interface WatchRule {
   readonly isOnlyAtPrimary: boolean;
 }
 
+interface Absence {
+  readonly why: string;
+  readonly change: ServiceChange | undefined;
+  readonly sinceMonoMs: number;
+}
+
 /** The grace period for finding a process that a hook has just started. Unit: ms. */
 const START_MS = 3000;
 
 export class Watches {
   /** Why the group cannot be served here, as last evaluated; null if every process is running. */
   trouble: string | null = null;
+  /** What is happening to the absent processes. Undefined also if one of those that count will not come back. */
+  change: ServiceChange | undefined;
   /** How often a witness's prompt has found every process running that the group needs here now. */
   looks = 0;
   readonly #rules: readonly WatchRule[];
   /** By the index of the rule. */
-  readonly #absent = new Map<number, { readonly why: string; readonly sinceMonoMs: number }>();
+  readonly #absent = new Map<number, Absence>();
   #servingSinceMonoMs: number | null = null;
 
   constructor(rules: readonly WatchRule[]) {
@@ -30,9 +39,10 @@ export class Watches {
   }
 
   /** `why`: the reason that the process is considered absent; null if it is running. */
-  onWatched(watch: number, why: string | null, monoMs: number): void {
+  onWatched(watch: number, why: string | null, monoMs: number, change?: ServiceChange): void {
     if (why === null) this.#absent.delete(watch);
-    else this.#absent.set(watch, { why, sinceMonoMs: this.#absent.get(watch)?.sinceMonoMs ?? monoMs });
+    else
+      this.#absent.set(watch, { why, change, sinceMonoMs: this.#absent.get(watch)?.sinceMonoMs ?? monoMs });
   }
 
   /** `running`: the rules whose processes the host has just seen. Any other may have exited since its last poll. */
@@ -41,18 +51,28 @@ export class Watches {
     if (this.#rules.every((rule, watch) => isIdle(rule) || running.includes(watch))) this.looks++;
   }
 
-  /** True when `trouble` has changed. */
+  /** True when `trouble` or `change` has changed. */
   evaluate(monoMs: number, isServing: boolean): boolean {
     this.#servingSinceMonoMs = isServing ? (this.#servingSinceMonoMs ?? monoMs) : null;
-    const before = this.trouble;
+    const [trouble, change] = [this.trouble, this.change];
     this.trouble = null;
-    for (const [watch, { why, sinceMonoMs }] of this.#absent) {
-      const rule = this.#rules[watch];
-      if (rule === undefined || monoMs - sinceMonoMs < rule.confirmMs) continue;
-      const servingMs = monoMs - (this.#servingSinceMonoMs ?? monoMs);
-      if (!rule.isOnlyAtPrimary || servingMs >= Math.max(START_MS, rule.confirmMs))
-        this.trouble ??= cutFaultText(why);
+    this.change = undefined;
+    let isLasting = false;
+    for (const [watch, absence] of this.#absent) {
+      const mayReturn = absence.change !== undefined && absence.change.state !== "crashed";
+      if (isServing && mayReturn && this.change?.state !== "restarting") this.change = absence.change;
+      if (!this.#counts(watch, absence, monoMs)) continue;
+      this.trouble ??= cutFaultText(absence.why);
+      isLasting ||= !mayReturn;
     }
-    return this.trouble !== before;
+    if (isLasting) this.change = undefined;
+    return this.trouble !== trouble || this.change !== change;
+  }
+
+  #counts(watch: number, { sinceMonoMs }: Absence, monoMs: number): boolean {
+    const rule = this.#rules[watch];
+    if (rule === undefined || monoMs - sinceMonoMs < rule.confirmMs) return false;
+    const servingMs = monoMs - (this.#servingSinceMonoMs ?? monoMs);
+    return !rule.isOnlyAtPrimary || servingMs >= Math.max(START_MS, rule.confirmMs);
   }
 }

@@ -11,18 +11,20 @@
  * If the site's checks use quick silence (quick-silence.ts), its agents get just one lease period on a clean link, and
  * longer on one that has had bursts of loss.
  *
- * An agent that reports the crash of its database is down as soon as this witness has seen a check of that site fail
- * too, if the group has `confirmCrash: false`.
+ * An agent that reports a crash is down as soon as this witness has seen a check of that site fail too, unless a
+ * failover can lose writes.
  *
  * No polling is needed: agents report at each renewal. Reports missed while this witness stalls do not count as
  * silence.
  */
+
 import type { Epoch } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { AgentHeard } from "../model/admin.js";
 import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agents/agent.js";
 import type { AgentFailsafe, LiveStatus } from "../model/agents/failsafe-status.js";
 import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/agents/lease.js";
+import { canLoseWrites, describeChange, type ServiceChange } from "../model/agents/service-change.js";
 import { type ClusterConfig, isRequiredOfPrimary, type TargetKey, targetKey } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
@@ -39,7 +41,7 @@ interface Watched {
   readonly sinceMonoMs: number;
   /** A required check of its site uses quick silence. */
   readonly isQuick: boolean;
-  /** The checks whose refusal confirms a crash that it reports; none unless the group has `confirmCrash: false`. */
+  /** The checks whose refusal confirms a crash that it reports; none if a crash has to last for `confirm`. */
   readonly crashChecks: readonly TargetKey[];
 }
 
@@ -209,9 +211,9 @@ export class AgentWatch {
 
   /** The checks that would confirm the crashes in that agent's latest report. */
   crashChecksOf(agent: string): readonly TargetKey[] {
-    if (this.#heard.get(agent)?.report.groups.some(({ data }) => data?.hasCrashed) !== true) return [];
+    if (this.#heard.get(agent)?.report.groups.some(crashOf) !== true) return [];
     return (this.#watched?.agents ?? []).flatMap((one) =>
-      one.agent === agent && this.claimOf(agent, one.group)?.data?.hasCrashed ? one.crashChecks : [],
+      one.agent === agent && crashOf(this.claimOf(agent, one.group)) ? one.crashChecks : [],
     );
   }
 
@@ -343,7 +345,8 @@ export class AgentWatch {
           agentsAt(group, site).map((agent, _, neighbours) => {
             const target = targetKey(group.id, site, agentTarget(agent));
             const isQuick = targets.some((one) => isRequiredOfPrimary(one) && quickSilenceOf(one) !== null);
-            const crashChecks = group.data?.skipsConfirm ? targets.filter(isRequiredOfPrimary) : [];
+            const waits = group.data?.confirmsCrash || canLoseWrites(config, group.id);
+            const crashChecks = waits ? [] : targets.filter(isRequiredOfPrimary);
             return {
               agent,
               group: group.id,
@@ -385,10 +388,11 @@ export class AgentWatch {
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
-    if (claim.data?.hasCrashed && crashChecks.some((check) => this.#listeners.isRefusing?.(check)))
+    const crash = crashOf(claim);
+    if (crash && crashChecks.some((check) => this.#listeners.isRefusing?.(check)))
       return {
         opinion: "down",
-        evidence: evidence("definite", "its database has crashed, and refuses its check"),
+        evidence: evidence("definite", `${describeChange(crash)}, and its check fails`),
       };
     const shared =
       claim.data?.facts.member === "spare" && this.#leadersTrouble(neighbours, group, monoMs - timeoutMs);
@@ -416,6 +420,12 @@ export class AgentWatch {
     }
     return null;
   }
+}
+
+/** An agent of 0.5.0 reports only its database's. */
+function crashOf(claim: AgentGroupReport | undefined): ServiceChange | undefined {
+  if (claim?.service?.state === "crashed") return claim.service;
+  return claim?.data?.hasCrashed ? { state: "crashed", what: "the database" } : undefined;
 }
 
 const failsafesOf = memoize(

@@ -5,6 +5,7 @@
  * Up: the check passes. Down: it has failed for `LASTING_MS`, and nothing explains that. Unknown: all that is between.
  */
 
+import { answerLimitMs } from "../model/config.js";
 import type { Opinion, ProbeResult } from "../model/observation.js";
 import type {
   ClientCheck,
@@ -44,7 +45,7 @@ export class ClientWatch {
 
   /** Whether to send a probe with that number now. */
   start(probe: number, nowMs: number): boolean {
-    const { intervalMs, timeoutMs } = this.check;
+    const [{ intervalMs }, timeoutMs] = [this.check, answerLimitMs(this.check)];
     if (this.#running !== null && nowMs - this.#running.sentMs > 2 * timeoutMs + GIVE_UP_MS)
       this.forget("the probe gave no result", nowMs);
     if (this.#running !== null || nowMs < this.#dueMs) return false;

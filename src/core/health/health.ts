@@ -21,6 +21,7 @@ import type { LiveStatus } from "../model/agents/failsafe-status.js";
 import { agentTarget, watchedOf } from "../model/agents/lease.js";
 import {
   allTargets,
+  answerLimitMs,
   type ClusterConfig,
   findGroup,
   type GroupConfig,
@@ -52,6 +53,7 @@ import { ClientWatch } from "./client-watch.js";
 import { DataWatch } from "./database/watch.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HostSilence } from "./host-silence.js";
+import { lateDelayMs, overtakesLateProbes } from "./late-answers.js";
 import { ProbePace } from "./probe-pace.js";
 import { quickSilenceOf } from "./quick-silence.js";
 import { SameHostTargets } from "./same-host-targets.js";
@@ -76,6 +78,7 @@ export {
   evaluateSite,
   evaluateTarget,
   isUnheard,
+  lateDelayMs,
   ProbePace,
   wasLastDown,
 };
@@ -100,7 +103,7 @@ export function expectedSilenceMs(target: TargetConfig): number {
     quick === null
       ? (count - 1) * Math.max(intervalMs, timeoutMs)
       : Math.max(quick.leastMs, timeoutMs + (count - 2) * quick.stepMs);
-  return intervalMs / 2 + runMs + timeoutMs;
+  return intervalMs / 2 + runMs + timeoutMs + lateDelayMs(target, count);
 }
 
 export interface DetectorOptions {
@@ -151,6 +154,8 @@ interface Running {
   readonly probe: number;
   readonly sentMs: number;
   readonly giveUpMs: number;
+  /** It has counted as a silence, and only an answer would be news (late-answers.ts). */
+  isCounted?: true;
 }
 
 export class Detector {
@@ -379,7 +384,7 @@ export class Detector {
     const changed = this.#takeResult(schedule, result, running, nowMs);
     if (result.kind === "definite") this.#confirm(schedule, nowMs);
     // The refusal may confirm a crash that an agent has reported.
-    if (result.kind === "definite" && schedule.group.data?.skipsConfirm) this.#evaluateAgents(nowMs);
+    if (result.kind === "definite" && schedule.group.fence.kind === "agent") this.#evaluateAgents(nowMs);
     if (changed && schedule.watch.opinion === "down") this.#probeUnheard(schedule.group, nowMs);
     else if (result.kind === "ok") this.#noteHeard(schedule.group);
     return this.#onFresh(target) || changed;
@@ -446,6 +451,11 @@ export class Detector {
     return this.#schedules.get(target)?.watch.whyNoVerdict ?? null;
   }
 
+  /** See `TargetWatch.isSlow`. */
+  isSlow(target: TargetKey): boolean {
+    return this.#schedules.get(target)?.watch.isSlow === true;
+  }
+
   /** The required targets with `confirm` that have begun to refuse since the last call. */
   takeRefused(): readonly TargetKey[] {
     return this.#refused.splice(0);
@@ -467,10 +477,26 @@ export class Detector {
   }
 
   /** True when the opinion changed. */
-  #takeResult(schedule: Schedule, result: ProbeResult, { probe, sentMs }: Running, nowMs: number): boolean {
+  #takeResult(schedule: Schedule, result: ProbeResult, running: Running, nowMs: number): boolean {
+    const { probe, sentMs, isCounted } = running;
     // An answer makes the results of all earlier probes outdated.
     const isAnswer = result.kind === "ok" || result.kind === "definite";
     schedule.running = schedule.running.filter((one) => (isAnswer ? one.probe > probe : one.probe !== probe));
+    return isCounted && !isAnswer ? false : this.#count(schedule, result, sentMs, nowMs);
+  }
+
+  /** While the target is silent, its overdue probes count as silences too. */
+  #countOverdue(schedule: Schedule, nowMs: number): void {
+    const { watch, group } = schedule;
+    for (const one of watch.silent && overtakesLateProbes(watch.config) ? schedule.running : []) {
+      if (one.isCounted || nowMs - one.sentMs < watch.config.timeoutMs) continue;
+      one.isCounted = true;
+      const changed = this.#count(schedule, { kind: "ambiguous", text: watch.lastText }, one.sentMs, nowMs);
+      if (changed && watch.opinion === "down") this.#probeUnheard(group, nowMs);
+    }
+  }
+
+  #count(schedule: Schedule, result: ProbeResult, sentMs: number, nowMs: number): boolean {
     this.#touched.add(schedule.group.id);
     const { watch } = schedule;
     const wasSilent = watch.silent;
@@ -664,7 +690,8 @@ export class Detector {
 
   #startIfDue(schedule: Schedule, nowMs: number): ProbeOrder | null {
     const { watch } = schedule;
-    const { intervalMs, timeoutMs, confirmMs, probe: spec } = watch.config;
+    const { intervalMs, confirmMs, probe: spec } = watch.config;
+    const timeoutMs = answerLimitMs(watch.config);
     if (schedule.dueMs === null) {
       if (this.#waitsForTurn(schedule)) return null;
       // Probe now even if the interval is an hour, or a restarted witness would have no opinion until then.
@@ -679,18 +706,20 @@ export class Detector {
       this.#takeResult(schedule, { kind: "failed", text }, oldest, nowMs);
       this.#onFresh(watch.key);
     }
-    if ((schedule.running.length > 0 || nowMs < schedule.dueMs) && !watch.isDueInRun(nowMs)) return null;
+    this.#countOverdue(schedule, nowMs);
+    if ((nowMs < schedule.dueMs || isHeldUp(schedule, nowMs)) && !watch.isDueInRun(nowMs)) return null;
     if (watch.silent) watch.onSentInRun(nowMs);
     // Return to the grid: late ticks cause neither drift nor a burst of catch-up probes.
     schedule.gridMs += intervalMs * (Math.floor((nowMs - schedule.gridMs) / intervalMs) + 1);
     schedule.dueMs = schedule.gridMs;
-    if (watch.isNew) schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, timeoutMs));
+    if (watch.isNew)
+      schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, watch.config.timeoutMs));
     this.#probe++;
     schedule.sentMs = nowMs;
     const giveUpMs = nowMs + 2 * timeoutMs + GIVE_UP_MS;
     schedule.running = [...schedule.running, { probe: this.#probe, sentMs: nowMs, giveUpMs }];
     const order = { target: watch.key, probe: this.#probe, spec, timeoutMs };
-    return confirmMs === undefined ? order : { ...order, keepOpenMs: intervalMs + timeoutMs };
+    return confirmMs === undefined ? order : { ...order, keepOpenMs: intervalMs + watch.config.timeoutMs };
   }
 
   /** The target has a fresh result. Returns true if that ends the abstention. */
@@ -719,6 +748,13 @@ const REVIVAL_MS = 1000;
 const NEW_PER_SECOND = 100;
 /** How long to wait for a probe's result, on top of twice its timeout, before giving up on the driver. */
 const GIVE_UP_MS = 5000;
+
+/** Whether the next probe waits for those under way. One may overtake a late one, which may just have been lost. */
+function isHeldUp({ watch: { config }, running }: Schedule, nowMs: number): boolean {
+  const [first, second] = running.filter(({ isCounted }) => !isCounted);
+  if (first === undefined) return false;
+  return second !== undefined || !overtakesLateProbes(config) || nowMs - first.sentMs < config.timeoutMs;
+}
 
 /** What a path leads to: the host of the probe. Commands, monitors and combined checks have no single one. */
 function hostOf(spec: ProbeSpec, key: TargetKey): string {

@@ -7,8 +7,8 @@
  * than a restart that would be tolerated without `confirm`.
  */
 
-import { checkSpecOf } from "../../kinds/checks/specs.js";
-import { isSingleProbe, type TargetConfig } from "../model/config.js";
+import type { TargetConfig } from "../model/config.js";
+import { mayOverlap } from "./late-answers.js";
 
 /** The number of probes sent in the time that one silent probe takes at the regular pace. */
 export const SPEED_UP = 4;
@@ -23,9 +23,8 @@ export interface QuickSilence {
 
 /** Null: the target is probed at its regular pace while it is silent. */
 export function quickSilenceOf(target: TargetConfig): QuickSilence | null {
-  const { confirmMs, fall, intervalMs, timeoutMs, probe } = target;
-  const mayOverlap = isSingleProbe(probe) && checkSpecOf(probe).mayOverlap;
-  if (confirmMs === undefined || confirmMs >= (fall - 1) * intervalMs || !mayOverlap) return null;
+  const { confirmMs, fall, intervalMs, timeoutMs } = target;
+  if (confirmMs === undefined || confirmMs >= (fall - 1) * intervalMs || !mayOverlap(target)) return null;
   const regularMs = Math.max(intervalMs, timeoutMs);
   return { stepMs: regularMs / SPEED_UP, leastMs: (fall - 1) * regularMs };
 }

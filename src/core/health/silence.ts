@@ -62,14 +62,16 @@ interface Counts {
 export class PathLoss {
   readonly #classes: readonly Counts[] = Array.from({ length: CLASSES }, () => ({ sent: 0, silent: 0 }));
   readonly #recent: Counts = { sent: 0, silent: 0 };
-  /** A decaying count of false alarms: targets declared dead that soon answered successfully. */
-  #alarms = 0;
+  /** How many probes it has learnt from. */
+  #probes = 0;
+  /** By target: `#probes` at its last false alarm, when it was declared dead and soon answered successfully. */
+  readonly #alarms = new Map<string, number>();
 
   /** A live target answered after `run` silences in a row (0: the previous probe was answered too). */
   learn(run: number): void {
     for (let depth = 0; depth <= run; depth++) {
       const silent = depth < run ? 1 : 0;
-      this.#alarms *= 1 - 1 / MEMORY;
+      this.#probes++;
       for (const counts of this.#classes) count(counts, MEMORY, 0, 0);
       const at = this.#classes[classOf(depth)];
       if (at !== undefined) count(at, Number.POSITIVE_INFINITY, 1, silent);
@@ -77,13 +79,16 @@ export class PathLoss {
     }
   }
 
-  /** A target that was declared dead after `declaredDeadAt` silences answered successfully after `run` of them. */
-  learnAlarm(run: number, declaredDeadAt: number): void {
+  /**
+   * A target that was declared dead after `declaredDeadAt` silences answered successfully after `run` of them. Each
+   * target has its own record, because one outage of a host takes all of them down.
+   */
+  learnAlarm(run: number, declaredDeadAt: number, target = ""): void {
     // Only a restarted service comes back from the dead this soon, so the first such event is ignored.
     if (run > Math.max(12, 2 * declaredDeadAt)) return;
-    const before = this.#alarms;
-    this.#alarms++;
-    if (before > 0.5) this.learn(run);
+    const lastAt = this.#alarms.get(target) ?? Number.NEGATIVE_INFINITY;
+    if (this.#probes - lastAt < MEMORY * Math.LN2) this.learn(run);
+    this.#alarms.set(target, this.#probes);
   }
 
   /** The recent fraction of silent probes among those sent to live targets, 0 to 1; null before the first. */

@@ -14,11 +14,13 @@
  * After a stall the previous opinion is suspended, but one fresh result that agrees with it restores it: a pause of the
  * witness must not cost a standby its stability. Silence never restores it.
  */
-import type { TargetConfig, TargetKey } from "../model/config.js";
+
+import { answerLimitMs, type TargetConfig, type TargetKey } from "../model/config.js";
 import type { Evidence, EvidenceKind, Observation, Opinion, ProbeResult } from "../model/observation.js";
 import { IDLE_TEXT } from "../model/primary-checks.js";
 import { formatMs } from "./evidence-text.js";
 import type { HostSilence } from "./host-silence.js";
+import { SLOW_MS } from "./late-answers.js";
 import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
 import type { SameHostTargets } from "./same-host-targets.js";
 import { type PathLoss, RUN_MAX } from "./silence.js";
@@ -28,6 +30,9 @@ import type { HeardTimes, Lapse } from "./unheard.js";
 const LAPSES_MAX = 8;
 /** After a refusal, so many unanswered probes are news. */
 const LONG_SILENCE = 10;
+/** So many answers in a row make a target slow, and end that. */
+const SLOW_AFTER = 5;
+const QUICK_AFTER = 15;
 
 /** The network path to a host, shared by all its targets. */
 export interface Path {
@@ -72,7 +77,7 @@ export class TargetWatch {
   #nextInRunMs = 0;
   /** The length of the run when the target was declared dead; null until then. */
   #declaredDeadAt: number | null = null;
-  #lastText = "";
+  lastText = "";
   /** False where the witness itself could not probe. */
   #lastRan = false;
   #rttMs: number | null = null;
@@ -88,6 +93,11 @@ export class TargetWatch {
   #inconclusive = 0;
   /** Why the check cannot be relied on, as a phrase to follow its name. It keeps its wording while that lasts. */
   whyNoVerdict: string | null = null;
+
+  /** Its answers keep coming late, and count only because no `timeout` is stated. */
+  isSlow = false;
+  /** How many answers in a row have contradicted `isSlow`. */
+  #otherPace = 0;
 
   /** Only with `required: primary`: the epoch under which it is probed; null while it is not. */
   readonly epoch: number | null | undefined;
@@ -173,7 +183,7 @@ export class TargetWatch {
   onResult(result: ProbeResult, sentMs: number, nowMs: number): boolean {
     const before = this.opinion;
     this.#fresh = true;
-    this.#lastText = result.text;
+    this.lastText = result.text;
     this.#lastRan = result.kind !== "failed" || result.ran === true;
     if (result.kind !== "failed") this.path.neighbours.note(this.key, sentMs, result.kind === "ambiguous");
     this.#noteInconclusive(result);
@@ -243,6 +253,7 @@ export class TargetWatch {
     const { fall, rise, confirmMs } = this.config;
     if (result.kind === "ok") {
       this.#rttMs = this.#rttMs === null ? result.rttMs : this.#rttMs + (result.rttMs - this.#rttMs) / 8;
+      this.#notePace(result.rttMs);
       this.#successes++;
       this.#definites = 0;
       const known = this.#agrees("up");
@@ -260,16 +271,24 @@ export class TargetWatch {
     }
   }
 
+  /** Each change is a write to the log, so the warning ends more slowly than it begins. */
+  #notePace(rttMs: number): void {
+    const isSlow = this.config.lateMs !== undefined && rttMs > SLOW_MS;
+    this.#otherPace = isSlow === this.isSlow ? 0 : this.#otherPace + 1;
+    if (this.#otherPace >= (isSlow ? SLOW_AFTER : QUICK_AFTER)) [this.isSlow, this.#otherPace] = [isSlow, 0];
+  }
+
   /** Adds the run that ended with the answer to a probe sent at `sentMs` to the path's history. */
   #learn(isOk: boolean, sentMs: number): void {
     // The silence of a service that is starting is not packet loss.
     if (this.config.atPrimary && this.#answeredMs === null) return;
     const quick = this.#silences === 0 ? null : quickSilenceOf(this.config);
     // The second probe of a run was sent when the first had timed out.
-    const restMs = sentMs - this.#silentSinceMs - this.config.timeoutMs;
+    const restMs = sentMs - this.#silentSinceMs - answerLimitMs(this.config);
     const run = Math.max(this.#silences, quick === null ? 0 : 1 + Math.round(restMs / quick.stepMs));
     if (this.#declaredDeadAt === null) this.path.loss.learn(Math.min(run, RUN_MAX));
-    else if (isOk) this.path.loss.learnAlarm(run, this.#declaredDeadAt * (quick === null ? 1 : SPEED_UP));
+    else if (isOk)
+      this.path.loss.learnAlarm(run, this.#declaredDeadAt * (quick === null ? 1 : SPEED_UP), this.key);
   }
 
   #onSilence(sentMs: number, nowMs: number): void {
@@ -293,7 +312,7 @@ export class TargetWatch {
     this.#successes = 0;
     // An answer is stronger evidence than silence: a definite "down" keeps its evidence.
     if (this.#isRefusing) return;
-    this.#settle("down", "ambiguous", this.#lastText, this.#silences, chance);
+    this.#settle("down", "ambiguous", this.lastText, this.#silences, chance);
   }
 
   #noteInconclusive(result: ProbeResult): void {
@@ -317,7 +336,7 @@ export class TargetWatch {
     this.#forget();
     this.#failures = failures;
     const what = this.#lastRan ? "the check gave no opinion" : "this witness cannot probe";
-    this.#settle("unknown", "stall", `${what}: ${this.#lastText}`, failures);
+    this.#settle("unknown", "stall", `${what}: ${this.lastText}`, failures);
   }
 
   #settle(opinion: Opinion, kind: EvidenceKind, text: string, count: number, chance?: number): void {
@@ -355,18 +374,18 @@ export class TargetWatch {
     if (this.#successes > 0 && opinion !== "up")
       parts.push(`${this.#successes} of the ${rise} successes needed to mark it up`);
     if (this.#definites >= fall)
-      parts.push(`failing (${this.#lastText}); down if that lasts ${formatMs(confirmMs)}`);
+      parts.push(`failing (${this.lastText}); down if that lasts ${formatMs(confirmMs)}`);
     else if (this.#definites > 0)
-      parts.push(`${this.#definites} of the ${fall} failures needed to mark it down (${this.#lastText})`);
+      parts.push(`${this.#definites} of the ${fall} failures needed to mark it down (${this.lastText})`);
     if (this.#silences > 0 && kind !== "ambiguous") {
       const needed = Math.max(fall, this.path.loss.requiredRun(falseAlarm, this.#floor()));
       const of = this.#silences >= needed ? "" : ` of ${needed} needed to mark it down`;
       parts.push(
-        `${this.#silences} unanswered ${this.#silences === 1 ? "probe" : "probes in a row"}${of} (${this.#lastText})`,
+        `${this.#silences} unanswered ${this.#silences === 1 ? "probe" : "probes in a row"}${of} (${this.lastText})`,
       );
     }
     if (this.#failures > 0 && kind !== "stall")
-      parts.push(`the last probe was inconclusive (${this.#lastText})`);
+      parts.push(`the last probe was inconclusive (${this.lastText})`);
     return parts.length === 0 ? "" : `; since then ${parts.join(", ")}`;
   }
 }

@@ -229,8 +229,10 @@ export interface TargetConfig {
   readonly weight?: number;
   readonly probe: ProbeSpec;
   readonly intervalMs: number;
-  /** One budget for the whole exchange. */
+  /** One budget for the whole exchange. With `lateMs`, only the pace at which a silence is confirmed. */
   readonly timeoutMs: number;
+  /** No `timeout` is stated, so an answer counts for this long (health/late-answers.ts). */
+  readonly lateMs?: number;
   /** Consecutive definite failures before down, and the minimum number of unanswered probes. */
   readonly fall: number;
   /**
@@ -362,6 +364,11 @@ export function routeTtlSeconds(config: ClusterConfig, route: RouteConfig): numb
   if (!isZoneRoute(route)) return 0;
   if (!isEmbedded(route)) return route.ttlSeconds;
   return config.dns?.zones.find((zone) => zone.name === route.zone)?.ttlSeconds ?? 0;
+}
+
+/** How long a probe waits for its answer. Unit: ms. */
+export function answerLimitMs({ timeoutMs, lateMs }: Pick<TargetConfig, "timeoutMs" | "lateMs">): number {
+  return lateMs ?? timeoutMs;
 }
 
 /** The longest that a witness takes to see a target up again after it has recovered. Unit: ms. */

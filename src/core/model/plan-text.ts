@@ -19,3 +19,16 @@ export function describeDone({ kind, from, to }: Pick<Plan, "kind" | "from" | "t
   if (from !== null) return `${DONE[kind]} from ${from} to ${to}`;
   return kind === "failover" ? `stays at ${to}` : `${DONE[kind]} ${kind === "initial" ? "at" : "to"} ${to}`;
 }
+
+/** The outcome of a fence that was given up because the old site passed its checks again. */
+export const OLD_SITE_BACK = "old_site_back";
+
+export function isCalledOff({ steps }: Plan): boolean {
+  return steps.some(({ outcome }) => outcome?.code === OLD_SITE_BACK);
+}
+
+/** For a plan that is not done: a phrase to follow its name. */
+export function howItEnded(plan: Plan): string {
+  if (isCalledOff(plan)) return "was called off";
+  return plan.aborted === null ? "failed" : "was stopped";
+}

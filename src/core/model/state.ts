@@ -255,8 +255,8 @@ export interface Proposal {
 
 export type PlanKind = "initial" | "failover" | "failback" | "switchover" | "rollback";
 
-/** Why a plan was decided, where its kind does not tell. */
-export const PLAN_CAUSES = ["drill", "takeover"] as const;
+/** Why a plan was decided, where its kind does not tell. `silence`: the old site's agents were not heard. */
+export const PLAN_CAUSES = ["drill", "takeover", "silence"] as const;
 export type PlanCause = (typeof PLAN_CAUSES)[number];
 
 /** The ordered steps of one epoch. Invariant: at most one plan of a group is `running`. */

@@ -17,6 +17,7 @@
  * - a rollback to a site that never lost the ticket, and is now lost itself: no hold, so that a failover can follow.
  * - a switchover from a site that was already down, once the new site has the ticket: hold. A failed fence also ends in
  *   a hold, unless the move includes a drain or the step has `onFailure: rollback`.
+ * - a failover whose old site is back before it is fenced: rolled back (regain.ts).
  * - a shutdown move: never rolled back, since its old site is going away. Policy continues with a failover.
  * - failover and first grant: the next candidate or a hold, according to `onFailure`.
  * - a prerequisite that one witness lacks, such as a key, ends nothing until every witness has tried. A failover keeps
@@ -40,7 +41,7 @@ import { hasUnknownFailsafe } from "../model/agents/failsafe.js";
 import type { GroupConfig } from "../model/config.js";
 import { describeLoss } from "../model/database/text.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
-import { planName } from "../model/plan-text.js";
+import { isCalledOff, planName } from "../model/plan-text.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, Plan, StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
@@ -51,6 +52,7 @@ import { giveUp } from "./give-up.js";
 import { AWAIT_NEW_SITE, beforeGrant, freshReport, unlessSiteDown } from "./new-site.js";
 import { isPreflightDue, PREFLIGHT_MS, precheck } from "./precheck.js";
 import { previewSteps } from "./preview.js";
+import { regain } from "./regain.js";
 import {
   attemptsOf,
   canRetry,
@@ -269,6 +271,9 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
 function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: StepKey): PlanAction {
   const { group, agents, nowMs } = input;
   const { step } = record;
+  const back = step === "fence" ? regain(input, plan) : null;
+  if (back === "wait") return { kind: "wait", untilMs: null, why: "the old primary may be about to return" };
+  if (back !== null) return { kind: "finish", key, outcome: back, next: false };
   const outcome = step === "fence" ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, step));
   if (outcome !== null) return finishAction(input, plan, key, outcome);
   const siteDown = unlessSiteDown(input, plan, step, null);
@@ -302,6 +307,7 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
     outcome !== null,
     () => `${plan.group} epoch ${plan.epoch}: ${record.step} ended without an outcome`,
   );
+  if (isCalledOff(plan)) return { kind: "close", status: "rolled_back", reason: outcome.message, hold: null };
   if (!canRetry(group, turnsIn(input), record, outcome) && !isWaitedFor(input, plan, record.step, outcome))
     return giveUp(input, plan, record);
   const atMs = tryAgainAtMs(input, record, outcome);

@@ -5,7 +5,9 @@
  * failed, so do the plans ordered after it and, unless it was granted the new site, those that have not begun. The
  * others finish. Policy then moves the whole set to the next site, unless that group is on hold.
  */
+
 import { isGranted } from "../model/group.js";
+import { isCalledOff } from "../model/plan-text.js";
 import type { Plan } from "../model/state.js";
 import {
   awaitedBy,
@@ -32,7 +34,9 @@ export function togetherAction({ config, state, partners = [] }: PlanInput, plan
     because: group,
   });
   const undone = shares.find((share) => share.plan.status === "rolled_back");
-  if (undone !== undefined && (isPlanned(plan) || isUntouched(own))) return end(undone.plan, true);
+  const isRegained = undone !== undefined && isCalledOff(undone.plan) && !isGranted(state, plan);
+  if (undone !== undefined && (isPlanned(plan) || isUntouched(own) || isRegained))
+    return end(undone.plan, true);
   const canGoBack = isPlanned(plan) && !plan.isForShutdown && !isForcedFailover(plan, partners);
   for (const share of shares) {
     if (share.plan.status === "running" || hasArrived(share)) continue;

@@ -27,13 +27,21 @@ export type PlanAction =
   /** `untilMs`: cluster time at which to ask again at the latest; null: when the state changes. */
   | { readonly kind: "wait"; readonly untilMs: number | null; readonly why: string };
 
+export interface Mover extends Partner {
+  readonly verdicts: readonly SiteVerdict[];
+}
+
 /** Times are cluster time. */
 export interface PlanInput {
   readonly config: ClusterConfig;
   readonly group: GroupConfig;
   readonly state: GroupState;
   /** The other groups that move together with it. Absent: none. */
-  readonly partners?: readonly Partner[];
+  readonly partners?: readonly Mover[];
+  /** A command for one of them is proposed, and not yet applied. */
+  readonly isPartnerPending?: boolean;
+  /** As in `PolicyInput`. */
+  readonly isOverdue?: (agent: string) => boolean;
   readonly verdicts: readonly SiteVerdict[];
   /** This leader has heard from every witness that is not silent, so waiting will not resolve unknown verdicts. */
   readonly isComplete: boolean;

@@ -41,6 +41,8 @@ export interface PolicyInput {
   readonly isOverdue?: (agent: string) => boolean;
   /** What agents have told the leader about a shutdown. Absent: nothing. */
   readonly shutdownOf?: ShutdownOf;
+  /** By group: why its failing primary may be back soon (witness/views/failover-waits.ts). Absent: none may. */
+  readonly waits?: Readonly<Record<string, string>> | undefined;
 }
 
 /** What this witness knows about one witness's view. */

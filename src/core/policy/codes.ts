@@ -11,7 +11,7 @@ export const POLICY_CODES = {
   primary_up: "the primary is up; nothing to do",
   primary_degraded: "the primary is up but degraded, and no healthier site can take over now",
   failover_waits:
-    "the primary is down; the new site has to answer once more first, or the primary has only just been promoted or is still shutting down",
+    "the primary fails, but is restarting, has only just fallen silent or been promoted, or is still shutting down; or the new site has to answer once more first",
   failback_waits: "the primary is up; the site to fail back to is not ready yet",
   primary_unknown: "no majority agrees on whether the primary is up or down",
   agents_missing:

@@ -4,8 +4,8 @@ import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
 import { hasUnknownFailsafe } from "../model/agents/failsafe.js";
 import { describeLeave } from "../model/agents/leave.js";
-import { rollbackOwed, runningPlan } from "../model/group.js";
-import { planName } from "../model/plan-text.js";
+import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
+import { howItEnded, planName } from "../model/plan-text.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";
@@ -74,6 +74,10 @@ export function isAtRest(input: PolicyInput): boolean {
 
 /** What policy wants, whether or not it may act automatically. */
 export function wantedOf(input: PolicyInput): Wanted {
+  const [wait] = [input, ...(input.partners ?? [])].flatMap(
+    ({ group }) => lookup(input.waits ?? {}, group.id) ?? [],
+  );
+  if (wait !== undefined) return stay(input, "failover_waits", wait);
   const wanted = wantedMove(input);
   if (wanted.kind === "stay") return wanted;
   const others =
@@ -117,7 +121,7 @@ function rollBack(input: PolicyInput, to: SiteId): Wanted {
   const { state, partners = [] } = input;
   const back = (member: PolicyInput, site: SiteId): Move => {
     const { plan: failed } = member.state;
-    const reason = `the ${failed?.kind ?? "switch"} to ${failed?.to ?? "?"} ${failed?.aborted == null ? "failed" : "was stopped"}: ${failed?.endReason ?? ""}`;
+    const reason = `the ${failed?.kind ?? "switch"} to ${failed?.to ?? "?"} ${failed === null ? "failed" : howItEnded(failed)}: ${failed?.endReason ?? ""}`;
     return switchTo(member, "rollback", site, reason);
   };
   const shares = state.plan === null ? [] : sharesOf(state.plan, partners);

@@ -2,6 +2,8 @@
 
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
+import { agentsAt, agentTarget } from "../model/agents/lease.js";
+import { targetKey } from "../model/config.js";
 import { takenFrom } from "../model/group.js";
 import type { PlanKind } from "../model/state.js";
 import type { Wanted } from "./approval.js";
@@ -35,14 +37,26 @@ export function switchTo(
   to: SiteId,
   reason: string,
 ): Extract<Wanted, { kind: "switch" }> {
+  const from = takenFrom(input.state.ticket, to);
   return {
     kind: "switch",
     plan,
-    from: takenFrom(input.state.ticket, to),
+    from,
+    ...(plan === "failover" && from !== null && hasSilentAgent(input, from) && { cause: "silence" }),
     to,
     reason,
     evidence: allEvidence(input),
   };
+}
+
+function hasSilentAgent(input: PolicyInput, site: SiteId): boolean {
+  const agents = agentsAt(input.group, site).map((agent) =>
+    targetKey(input.group.id, site, agentTarget(agent)),
+  );
+  return verdictOn(input, site).targets.some(
+    ({ target, required, verdict, answer }) =>
+      required && verdict === "down" && !answer && agents.includes(target),
+  );
 }
 
 export function allDown(input: PolicyInput): Wanted {

@@ -18,6 +18,8 @@
  *   priority order (failover.ts).
  * - A failover waits until a majority has probed the new site successfully since the old one began to fail: a cause
  *   that takes both sites down often shows at one of them first.
+ * - Nothing moves while the primary restarts, or at first while it is silent and a move could lose writes
+ *   (witness/views/failover-waits.ts).
  * - A site that served before its group had agents keeps the ticket until they run: nothing else can stop it serving.
  * - A primary that is only degraded is replaced by a planned move, which obeys the hold-down and the budget
  *   (planned-moves.ts).

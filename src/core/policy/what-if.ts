@@ -51,7 +51,11 @@ export function ifPrimaryFailed(
   return unseen === undefined ? found : { ...found, unseen };
 }
 
-function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, noticedMs: number): Successor {
+function successorOf(
+  { heard: _, waits: _waits, ...input }: PolicyInput,
+  primary: SiteId,
+  noticedMs: number,
+): Successor {
   const { group, state, verdicts, partners } = input;
   const own: PolicyInput = {
     ...input,

@@ -34,7 +34,7 @@ import {
 import type { CommandOf } from "../model/log/command.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { keepsMoves } from "../model/move.js";
-import { describeDone, planName } from "../model/plan-text.js";
+import { describeDone, howItEnded, planName } from "../model/plan-text.js";
 import { leavesFailedSite } from "../model/primary-checks.js";
 import type {
   AuditKind,
@@ -426,7 +426,7 @@ function automaticSwitches(
 
 function describeEnd(plan: Plan, status: CommandOf<"close">["status"]): string {
   if (status === "done") return `${plan.group} ${describeDone(plan)}`;
-  const what = plan.aborted === null ? "failed" : "was stopped";
+  const what = howItEnded(plan);
   // Before the reason, which a notice may cut. A rollback takes the data back, and reports its own loss.
   const loss = plan.loss === undefined ? "" : ` (${describeLoss(plan.loss)})`;
   return `${title(plan)} ${what}${status === "failed" ? loss : " and is rolled back"}`;

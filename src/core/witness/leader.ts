@@ -57,6 +57,7 @@ export class Leader {
       failsafeMembers: agents.failsafeMembers,
       data: observer.data,
       restarts: observer.restarts,
+      waits: observer.waits,
       newSite: new NewSiteWatch(context, observer.detector, agents.grantor),
       bootstrap,
       upgrade: membership.upgrade,
@@ -64,7 +65,7 @@ export class Leader {
     });
     this.#holdTimers = new HoldTimers(context);
     this.#recordUpdates = new RecordUpdates(context, leadershipTransfer);
-    this.#readiness = new ReadinessMonitor(context);
+    this.#readiness = new ReadinessMonitor(context, observer.waits);
   }
 
   /** False on a follower, and on a leader that was paused and may have been replaced. */

@@ -14,7 +14,10 @@ import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
 export interface Present
-  extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent" | "isOverdue" | "shutdownOf"> {
+  extends Pick<
+    PolicyInput,
+    "nowMs" | "heard" | "openWindows" | "isSilent" | "isOverdue" | "shutdownOf" | "waits"
+  > {
   /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
   /** For reports only. Absent: nothing is heard. */
@@ -29,14 +32,14 @@ export function policyInputOf(state: State, id: string, present: Present, seen?:
   const { config, maintenance } = state;
   if (config === null) return null;
   const { logVersion } = state;
-  const { witnesses = state.witnesses, liveStatus: _, ...known } = present;
+  const { witnesses = state.witnesses, liveStatus, waits = liveStatus?.waits, ...known } = present;
   const inputOf = (name: string): PolicyInput | null => {
     const [group, current] = [findGroup(config, name), lookup(state.groups, name)];
     if (group === undefined || current === undefined) return null;
     const evaluated = seen?.(group, current) ?? {
       verdicts: evaluateGroup(config, group, witnesses, current),
     };
-    return { config, group, state: current, maintenance, logVersion, ...known, ...evaluated };
+    return { config, group, state: current, maintenance, logVersion, waits, ...known, ...evaluated };
   };
   const own = inputOf(id);
   const set = setOf(config, id);

@@ -93,6 +93,7 @@ export class Witness {
     this.#alerts = new Alerts(context, this.#observer);
     this.#agents = new Agents(context, data, (report, isHeardDirectly) => {
       data.onReport(report);
+      this.#observer.waits.changes.onReport(report);
       if (isHeardDirectly) detector.onAgentReport(report, context.monoMs);
       this.#alerts.leaderAlarm.onAgentReport(report);
       this.#alerts.clientStatuses.parts.onReport(report);
@@ -199,10 +200,11 @@ export class Witness {
   }
 
   #liveStatus(): LiveStatus {
-    const { detector, data, failureAges } = this.#observer;
+    const { detector, data, failureAges, waits } = this.#observer;
     return {
       agents: detector.failsafesHeard(this.#context.monoMs),
       failingForMs: failureAges.all(),
+      waits: waits.of(this.state.config?.groups ?? []),
       live: this.#alerts.clientStatuses.live(),
       data: Object.fromEntries(data.groups.map((group) => [group.id, data.statusOf(group)])),
     };

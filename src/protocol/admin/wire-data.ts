@@ -45,6 +45,7 @@ type Internal =
   | "whyStopped"
   | "isStartRefused"
   | "hasCrashed"
+  | "isUpgrading"
   | "isSilent"
   | "isDurable"
   | "whyAsynchronous";

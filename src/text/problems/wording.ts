@@ -5,7 +5,7 @@ import { PRIMARY_SILENT } from "../../core/model/agents/failsafe.js";
 import { mayHaveLost, REJOIN_WAITS } from "../../core/model/database/data.js";
 import { describeChoices, describeDiverged, describeLoss } from "../../core/model/database/text.js";
 import { currentStep } from "../../core/model/group.js";
-import { planName } from "../../core/model/plan-text.js";
+import { howItEnded, planName } from "../../core/model/plan-text.js";
 import type { Plan } from "../../core/model/state.js";
 import { PART_CHECKS } from "../../core/model/status/clients.js";
 import type { PassedSite } from "../../core/model/status/condition.js";
@@ -145,7 +145,7 @@ export const WORDING: { readonly [Code in ProblemCode]: Wording<Code> } = {
   },
   switch_failed: {
     line: (plan, _, nowMs) =>
-      `${describeSwitch(plan)} ${plan.aborted === null ? "failed" : "was stopped"} ${span(nowMs - (plan.endedAtMs ?? nowMs))} ago: ${plan.endReason ?? "no reason was kept"}${plan.loss && mayHaveLost(plan.loss) ? `; ${describeLoss(plan.loss)}` : ""}`,
+      `${describeSwitch(plan)} ${howItEnded(plan)} ${span(nowMs - (plan.endedAtMs ?? nowMs))} ago: ${plan.endReason ?? "no reason was kept"}${plan.loss && mayHaveLost(plan.loss) ? `; ${describeLoss(plan.loss)}` : ""}`,
   },
   switch_reason: {
     line: ({ kind, by, reason }) =>

@@ -5,7 +5,7 @@
 
 import type { AcceptedConfig, ConfigResult } from "../../config/config.js";
 import { differencesOf, summarize } from "../../config/difference.js";
-import { withModesInForce, withTlsInForce } from "../../config/inherit.js";
+import { withFormerDefaults, withModesInForce, withTlsInForce } from "../../config/inherit.js";
 import { parseInChild } from "../../config/load-in-child.js";
 import { packText, unpackText, withVersionLine } from "../../config/stored-text.js";
 import { assert } from "../../core/base/assert.js";
@@ -14,6 +14,7 @@ import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/mode
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
 import { describeNoSync } from "../../core/model/database/text.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
+import { LATE_ANSWERS_VERSION, logVersionOf } from "../../core/model/log/log-version.js";
 import type { Discovery } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
 import type { SessionKey } from "../../core/model/state.js";
@@ -400,7 +401,8 @@ function meaningOf(read: AcceptedConfig, isEdit: boolean, state: Configured): Ac
     const isNew = current?.ticket.site === null && runningPlan(current) === null;
     return isNew && findGroup(config, id)?.mode === "hold" ? "observe" : undefined;
   };
-  return withModesInForce(isEdit ? withTlsInForce(read, config) : read, config, modeOf);
+  const storable = logVersionOf(state) < LATE_ANSWERS_VERSION ? withFormerDefaults(read) : read;
+  return withModesInForce(isEdit ? withTlsInForce(storable, config) : storable, config, modeOf);
 }
 
 function outlookOfTrial(results: TrialResults): Pick<Outlook, "tried" | "canSwitch"> {

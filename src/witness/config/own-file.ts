@@ -11,7 +11,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { AcceptedConfig, ConfigResult } from "../../config/config.js";
 import { hashConfig } from "../../config/hash.js";
-import { withModesInForce, withTlsInForce } from "../../config/inherit.js";
+import { asRead050, withDefaultsInForce, withModesInForce } from "../../config/inherit.js";
 import { parseInChild } from "../../config/load-in-child.js";
 import { readConfigText } from "../../config/read-file.js";
 import type { ClusterConfig } from "../../core/model/config.js";
@@ -93,8 +93,8 @@ export class OwnFile {
   }
 
   async #hasChange(read: AcceptedConfig, inForce: ClusterConfig): Promise<boolean> {
-    const meant = withModesInForce(withTlsInForce(read, inForce), inForce).config;
-    const written = this.#fingerprint(read.statesTls ? read.config : withoutTls(read.config));
+    const meant = withModesInForce(withDefaultsInForce(read, inForce), inForce).config;
+    const written = this.#fingerprint(asRead050(read.statesTls ? read.config : withoutTls(read.config)));
     const known = await readFile(this.#knownPath, "utf8").catch(() => null);
     if (written === known) return false;
     // A first file may be an older copy, or that of a witness which the cluster does not list yet.

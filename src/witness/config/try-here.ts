@@ -9,6 +9,7 @@ import { isSame, isSameGroup } from "../../config/difference.js";
 import { singleProbes } from "../../config/single-probes.js";
 import {
   allTargets,
+  answerLimitMs,
   type ClusterConfig,
   findGroup,
   type GroupConfig,
@@ -165,13 +166,17 @@ function checkJobs(before: ClusterConfig, config: ClusterConfig, { prober }: Tri
     // Heartbeats are accepted only once the configuration is in force. Until one arrives, the check counts as new.
     if (target.probe.kind === "heartbeat") return [];
     const old = known.get(key);
-    if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
+    if (
+      old !== undefined &&
+      answerLimitMs(old) <= answerLimitMs(target) &&
+      isSame(meaning(old), meaning(target))
+    )
       return [];
     return async () => {
       const runsProgram = singleProbes(target.probe).some(
         ({ probe }) => checkSpecOf(probe).command !== undefined,
       );
-      const question = runsProgram ? key : JSON.stringify([target.probe, target.timeoutMs]);
+      const question = runsProgram ? key : JSON.stringify([target.probe, answerLimitMs(target)]);
       const asked = results.get(question) ?? ask(prober, target, key);
       results.set(question, asked);
       const { kind, text } = await asked;
@@ -182,11 +187,11 @@ function checkJobs(before: ClusterConfig, config: ClusterConfig, { prober }: Tri
 
 async function ask(
   prober: TrialTools["prober"],
-  { probe, timeoutMs }: Pick<TargetConfig, "probe" | "timeoutMs">,
+  check: Pick<TargetConfig, "probe" | "timeoutMs" | "lateMs">,
   key: string,
 ): Promise<ProbeResult> {
   for (let tries = 1; ; tries++) {
-    const result = await prober.run(probe, timeoutMs, key);
+    const result = await prober.run(check.probe, answerLimitMs(check), key);
     if (result.kind === "ok" || result.kind === "definite" || tries === PROBE_TRIES) return result;
   }
 }

@@ -39,7 +39,7 @@ function actionOf(kind: Plan["kind"], own: Standing, other: Standing): string {
     config: DOCUMENT,
     group: GROUPS[own[0]],
     state,
-    partners: [{ group: GROUPS[other[0]], state: stateOf(kind, other) }],
+    partners: [{ group: GROUPS[other[0]], state: stateOf(kind, other), verdicts: [] }],
     verdicts: [],
     isComplete: true,
     nowMs: 0,

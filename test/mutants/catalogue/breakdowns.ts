@@ -48,10 +48,10 @@ export const BREAKDOWNS: readonly Mutant[] = [
   ),
   bug(
     "Z115",
-    "existing files lose `confirm` after a crash",
+    "`confirmCrash: true` is ignored",
     "S5 CrashIsConfirmed",
-    "without the key",
-    health("agent-watch", "group.data?.skipsConfirm ?", "group.data ?"),
+    "with `confirmCrash`",
+    health("agent-watch", "group.data?.confirmsCrash || ", ""),
   ),
   bug(
     "Z116",

@@ -1,7 +1,7 @@
 /** How each unit is tied to the lease, and what would keep systemd from stopping it in time. */
 import type { ServiceConfig } from "../../../config/host-config.js";
 import type { HostFault } from "../../../core/model/status/readiness.js";
-import { namesIn, restartsItself, showUnits, spanMs, type Unit } from "./systemctl.js";
+import { namesIn, showUnits, spanMs, type Unit } from "./systemctl.js";
 
 export interface Binding {
   readonly unit: Unit;
@@ -9,8 +9,8 @@ export interface Binding {
   readonly isListed: boolean;
   /** The unit that starts before it, and stops after it. */
   readonly after: string;
-  /** The last unit before it that does not restart itself, since systemd would restart this one along with it. */
-  readonly needs: string;
+  /** The last mount before it, without which it would write to the wrong disk. */
+  readonly mount: string | undefined;
   /** Time for the whole stop. Unit: ms. */
   readonly stopMs: number;
 }
@@ -25,8 +25,8 @@ export async function readBindings(
     namesIn(unit.Triggers).filter((job) => !listed.some(({ Id }) => Id === job));
   const jobs = await showUnits([...new Set(listed.flatMap(jobsOf))]);
   return listed.flatMap((unit, at) => {
-    const needs = listed.slice(0, at).findLast((one) => !restartsItself(one))?.Id ?? lease;
-    const place = { after: listed[at - 1]?.Id ?? lease, needs, stopMs: services[at]?.stopMs ?? 0 };
+    const mount = listed.slice(0, at).findLast(({ Id }) => Id.endsWith(".mount"))?.Id;
+    const place = { after: listed[at - 1]?.Id ?? lease, mount, stopMs: services[at]?.stopMs ?? 0 };
     const own = jobs.filter(({ Id }) => listed.find((one) => jobsOf(one).includes(Id)) === unit);
     return [
       { unit, isListed: true, ...place },
@@ -37,15 +37,14 @@ export async function readBindings(
 
 /** The text of the drop-in that ties the unit to the lease. */
 export function dropInOf(binding: Binding, lease: string): string {
-  const { unit, after, needs } = binding;
-  // Without its mount a service would write to the wrong disk. A service that restarts must not end the next for good.
-  const needed = needs.endsWith(".mount") ? [lease, needs] : [lease];
+  const { unit, after, mount } = binding;
+  // The stop of any other unit must not end this one, which nothing would start again.
+  const needed = mount === undefined ? [lease] : [lease, mount];
   const lines = [
     "[Unit]",
     `BindsTo=${needed.join(" ")}`,
-    `After=${[...new Set([lease, needs, after])].join(" ")}`,
+    `After=${[...new Set([...needed, after])].join(" ")}`,
   ];
-  if (!needed.includes(needs)) lines.push(`Requires=${needs}`);
   // A job's timeout would cancel a stop that waits for its turn.
   lines.push("StopWhenUnneeded=no", "RefuseManualStart=no", "RefuseManualStop=no", "JobTimeoutSec=infinity");
   if (unit.Id.endsWith(".timer")) lines.push("[Timer]", "RemainAfterElapse=yes");

@@ -25,7 +25,9 @@ export function hasTimeLeft(file: string): string {
 
 /** systemd needs `$` and `%` doubled, except in its own `%i`. */
 const HAS_TIME_LEFT = hasTimeLeft(`${LEASE_DIRECTORY}/%i`).replace(/\$|%(?!i)/g, "$&$&");
-const REQUIRE_TIME = `ExecStartPre=/bin/sh -c '${HAS_TIME_LEFT} || { echo "This host has no lease: see pointsman status"; exit 1; }'`;
+const REFUSAL =
+  "Not started: Pointsman runs this only at the primary of %i, and this host is not the primary. See pointsman status";
+const REQUIRE_TIME = `ExecStartPre=/bin/sh -c '${HAS_TIME_LEFT} || { echo "${REFUSAL}"; exit 1; }'`;
 
 export const LEASE_TEMPLATE = {
   name: "pointsman-lease@.service",
@@ -49,11 +51,14 @@ OOMScoreAdjust=-1000
 /**
  * The drop-in with which a lease stops its units itself, in the given order. During a shutdown their stops would
  * otherwise wait for every unit that started after them, and a mount's for all services of the host.
+ *
+ * systemd blames a refused start on "a dependency", so the lease also writes its reason into each unit's journal.
  */
 export function leaseDropIn(units: readonly string[], stopMs: number): string {
   const script = `for unit; do ${HAS_TIME_LEFT} || systemctl stop --job-mode=ignore-dependencies "$$unit"; done`;
   const names = units.join(" ").replaceAll("\\", "\\\\");
-  return `[Service]\nExecStop=-/bin/sh -c '${script}' sh ${names}\nTimeoutStopSec=${stopMs}ms\n`;
+  const explain = `[ "$$SERVICE_RESULT" != exit-code ] || { echo "MESSAGE=${REFUSAL}"; for unit; do echo "OBJECT_SYSTEMD_UNIT=$$unit"; done; } | logger --journald`;
+  return `[Service]\nExecStop=-/bin/sh -c '${script}' sh ${names}\nExecStopPost=-/bin/sh -c '${explain}' sh ${names}\nTimeoutStopSec=${stopMs}ms\n`;
 }
 
 /**

@@ -16,6 +16,8 @@ const PROPERTIES = [
   ...["Requires", "PartOf", "TriggeredBy", "Upholds", "UpheldBy", "OnSuccess", "OnFailure"],
   ...["Persistent", "TimersMonotonic", "TimersCalendar", "ConditionResult"],
   ...["ExecStartPre", "ExecStart", "ExecStartPost", "PAMName", "BusName"],
+  ...["InactiveExitTimestampMonotonic", "ActiveEnterTimestampMonotonic", "ActiveExitTimestampMonotonic"],
+  ...["ExecMainExitTimestampMonotonic"],
 ] as const;
 
 /** systemd does not answer while it reloads or is upgraded, and that must not count as a failed start or stop. */

@@ -1,5 +1,7 @@
 /** Whether a unit counts as running. A restart by systemd is not a failure, unless the unit keeps crashing. */
+
 import type { ProcessWatch } from "../../../config/host-config.js";
+import type { ServiceState } from "../../../core/model/agents/service-change.js";
 import type { Found } from "../contract.js";
 import { isActive, isRestarting, spanMs, type Unit } from "./systemctl.js";
 
@@ -13,6 +15,7 @@ const RESTART_MS_MAX = 90_000;
 export const WATCHED_PROPERTIES = [
   ...["LoadState", "ActiveState", "SubState", "MainPID", "Job", "Result"],
   ...["Restart", "RestartUSec", "RestartUSecNext", "NRestarts", "RuntimeMaxUSec"],
+  ...["InactiveExitTimestampMonotonic", "ActiveExitTimestampMonotonic", "ExecMainExitTimestampMonotonic"],
 ] as const;
 
 export type WatchedUnit = Pick<Unit, (typeof WATCHED_PROPERTIES)[number]>;
@@ -34,12 +37,13 @@ export class UnitWatch {
   #runningSinceMs: number | null = null;
   #awaySinceMs: number | null = null;
 
-  constructor({ name, toleratesCrash = false }: ProcessWatch) {
+  constructor({ name, toleratesCrash = false }: Pick<ProcessWatch, "name" | "toleratesCrash">) {
     this.#name = name;
     this.#toleratesCrash = toleratesCrash;
   }
 
-  judge(unit: WatchedUnit, nowMs: number): Found {
+  /** `isUpgrading`: whether a package manager is at work. */
+  judge(unit: WatchedUnit, nowMs: number, isUpgrading: () => boolean = () => false): Found {
     const name = this.#name;
     const hasEnded = Number(unit.MainPID) === this.endedPid;
     // More likely a misspelt name than a failure of the site.
@@ -53,11 +57,12 @@ export class UnitWatch {
     if (!isRunning && !isComingBack) {
       this.#forget();
       const why = unit.Result === "start-limit-hit" ? "has hit its start limit" : `is ${unit.ActiveState}`;
-      return { kind: "absent", why: `unit ${name} ${why}` };
+      return { kind: "absent", why: `unit ${name} ${why}`, state: stateOfAbsent(unit, isUpgrading) };
     }
     this.#count(unit, isRunning, nowMs);
     if (isRunning) this.endedPid = null;
-    if (this.#crashes >= CRASHES_MAX) return { kind: "absent", why: `unit ${name} keeps crashing` };
+    if (this.#crashes >= CRASHES_MAX)
+      return { kind: "absent", why: `unit ${name} keeps crashing`, state: "crashed" };
     if (isRunning) return { kind: "running", pid: Number(unit.MainPID) || null };
     if (!this.#toleratesCrash && hasCrashed(unit)) return { kind: "absent", why: `unit ${name} has crashed` };
     // From systemd 254, `RestartSteps` lengthens the pause, after clean exits too.
@@ -90,6 +95,21 @@ export class UnitWatch {
     this.#runningSinceMs = null;
     this.#awaySinceMs = null;
   }
+}
+
+function stateOfAbsent(unit: WatchedUnit, isUpgrading: () => boolean): ServiceState {
+  if (unit.Job !== "" || unit.ActiveState === "activating") return "restarting";
+  if (hasCrashed(unit) && !hasFailedToStop(unit)) return "crashed";
+  return isUpgrading() ? "restarting" : "stopped";
+}
+
+/** Many programs exit with an error when they are stopped. In a crash, the process ends before the unit does. */
+function hasFailedToStop(unit: WatchedUnit): boolean {
+  const leftAt = Number(unit.ActiveExitTimestampMonotonic);
+  const isFirst =
+    Number(unit.InactiveExitTimestampMonotonic) < leftAt &&
+    leftAt < Number(unit.ExecMainExitTimestampMonotonic);
+  return isFirst && ["exit-code", "signal", "timeout"].includes(unit.Result);
 }
 
 /** Reaching `RuntimeMaxSec` is a timeout to systemd, but it is how the unit is meant to end. */

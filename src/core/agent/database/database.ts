@@ -10,8 +10,10 @@
  * Three things are "held" here: the ticket by a site (`held`), the group by an operator (`isOnHold`), and a new
  * primary's commits (`holdCommits`).
  */
+
 import { type Epoch, epoch, type SiteId } from "../../base/ids.js";
 import type { AgentGroupReport, OrderOutcome } from "../../model/agents/agent.js";
+import type { ServiceChange } from "../../model/agents/service-change.js";
 import {
   type DataClaim,
   type DataFacts,
@@ -223,9 +225,33 @@ export class Database {
 
   /** Whether the witnesses may act on a crash at once. The end of a lease kills the server too, but is no crash. */
   #hasCrashed(monoMs: number): boolean {
-    const isLeased = this.#state.kind === "leased" && monoMs < this.#state.untilMonoMs;
-    const isPrimary = this.#reply?.held != null && this.#reply.serve && !this.#data?.isOnHold;
-    return this.#facts.hasCrashed === true && this.#hasSynced && isLeased && isPrimary;
+    const isPrimary = this.#shouldServe(monoMs) && !this.#data?.isOnHold;
+    return this.#facts.hasCrashed === true && this.#hasSynced && isPrimary;
+  }
+
+  #shouldServe(monoMs: number): boolean {
+    return (
+      this.#state.kind === "leased" &&
+      monoMs < this.#state.untilMonoMs &&
+      this.#reply?.held != null &&
+      this.#reply.serve
+    );
+  }
+
+  /** What is happening to the server that should be the primary. This agent brings it back, except under a hold. */
+  change(monoMs: number): ServiceChange | undefined {
+    const what = "the database";
+    if (this.#hasCrashed(monoMs)) return { state: "crashed", what };
+    const isPrimary = this.#shouldServe(monoMs) && this.#isSource && !this.#isSpare;
+    if (!isPrimary || !(this.blocksClients || this.#facts.isRecovering)) return undefined;
+    return {
+      state: this.#downtime.isStoppedByOthers && this.#data?.isOnHold ? "stopped" : "restarting",
+      what,
+    };
+  }
+
+  keepsCrashing(monoMs: number): boolean {
+    return this.#restarts.isLooping(monoMs);
   }
 
   get #promotionFailure(): string | undefined {
@@ -621,8 +647,8 @@ export class Database {
       const isSafe = leaseEndMonoMs === null ? facts.following !== undefined : this.#isUpAsPrimary;
       return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
-    if (this.#downtime.isStoppedByOthers && (this.#downtime.hasJustStopped(monoMs) || data.isOnHold))
-      return [];
+    const isTheirs = this.#downtime.hasJustStopped(monoMs) || this.#downtime.mayBeUpgraded(facts, monoMs);
+    if (this.#downtime.isStoppedByOthers && (isTheirs || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.#mayResume) return this.#wantedToResume(monoMs);
     // A shutdown would cut a start or a rejoin short.

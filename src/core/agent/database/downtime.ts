@@ -4,6 +4,9 @@
 import { type DataFacts, mayBeWritable } from "../../model/database/data.js";
 import { TIMEOUT_MS } from "./upstream.js";
 
+/** Short enough that the agent can still start the server before the witnesses stop waiting for it. Unit: ms. */
+const UPGRADE_MS = 60_000;
+
 export class Downtime {
   /** When the server was first found not running; null: it runs. `isByOthers`: no job stopped it. */
   #stopped: { readonly atMonoMs: number; readonly isByOthers: boolean } | null = null;
@@ -19,6 +22,12 @@ export class Downtime {
 
   hasJustStopped(monoMs: number): boolean {
     return this.#stopped !== null && monoMs - this.#stopped.atMonoMs < TIMEOUT_MS;
+  }
+
+  /** A package stops its server, replaces the programs, and starts it. A start in between would run a mix of both. */
+  mayBeUpgraded({ isUpgrading, whyStopped }: DataFacts, monoMs: number): boolean {
+    const stoppedMs = monoMs - (this.#stopped?.atMonoMs ?? Number.NEGATIVE_INFINITY);
+    return isUpgrading === true && whyStopped === undefined && stoppedMs < UPGRADE_MS;
   }
 
   /** A server starts read-only, so one that does not answer yet is not taken for the primary. */

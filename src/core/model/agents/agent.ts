@@ -16,6 +16,7 @@ import type { FailsafeMember, FailsafeReport, MembershipVersion } from "./failsa
 import type { Gap, GateChange } from "./gap.js";
 import type { LeaseTerms } from "./lease.js";
 import type { DepartureReport, LeaveOrder } from "./leave.js";
+import type { ServiceChange } from "./service-change.js";
 import type { ShutdownStage } from "./shutdown.js";
 
 /** Everything that an agent holds and requests. */
@@ -97,6 +98,8 @@ export interface AgentGroupReport {
   readonly unit?: string;
   /** Another program moves its addresses, so an open gate does not show that clients arrive. */
   readonly isIndirect?: boolean;
+  /** Absent: nothing that the agent sees would explain a failing check. */
+  readonly service?: ServiceChange;
 }
 
 /** The value of `found` for a host that has only the group's services. It is part of the protocol. */

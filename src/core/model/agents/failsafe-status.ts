@@ -46,6 +46,8 @@ export interface LiveStatus {
   readonly data?: Readonly<Record<string, DataStatus | undefined>>;
   /** By target: see `TargetVerdict.failingForMs`. */
   readonly failingForMs?: Readonly<Record<string, number>>;
+  /** See `PolicyInput.waits`. */
+  readonly waits?: Readonly<Record<string, string>>;
   /** By group: the results of probes that are not in the log. */
   readonly live?: Readonly<
     Record<string, { readonly clients?: ClientStatus; readonly ownProbes?: readonly OwnProbe[] }>

@@ -34,8 +34,12 @@ export interface DataConfig {
   readonly applyMs: number;
   /** Without a synchronous standby, commits wait. Absent: the primary continues alone. */
   readonly isStrict?: boolean;
-  /** `confirmCrash: false`: a crash that the primary's agent reports need not last for `confirm`. */
+  /** `confirmCrash: false`. It is the default, and stored only because 0.5.0 reads it. */
   readonly skipsConfirm?: boolean;
+  /** `confirmCrash: true`: a crash that the primary's agent reports has to last for `confirm` too. */
+  readonly confirmsCrash?: boolean;
+  /** With `lossBytes`: how long a silent primary is waited for. Absent: `SILENCE_WAIT_MS`. */
+  readonly waitMs?: number;
 }
 
 /**
@@ -76,6 +80,8 @@ export interface DataFacts {
   readonly isStartRefused?: true;
   /** The server that last answered has died without a shutdown, and nothing but the agent will start it again. */
   readonly hasCrashed?: true;
+  /** Role `stopped`: the host's package manager is at work, and may be about to start the server. */
+  readonly isUpgrading?: true;
   /** Role `unknown`: since the last reading it has answered nothing, not even a new connection with an error. */
   readonly isSilent?: true;
   /** The database answers, and its driver has work for an `upkeep` job. */
@@ -126,6 +132,7 @@ type ReportedFacts = Omit<
   | "whyStopped"
   | "isStartRefused"
   | "hasCrashed"
+  | "isUpgrading"
   | "isSilent"
 >;
 
@@ -135,6 +142,7 @@ export function reportedFacts(facts: DataFacts): ReportedFacts {
     whyStopped: _why,
     isStartRefused: _refused,
     hasCrashed: _crashed,
+    isUpgrading: _upgrading,
     isSilent: _silent,
     recovery: _recovery,
     ...reported
@@ -370,7 +378,7 @@ export interface DataLoss {
 }
 
 /** A group's data as one witness sees it, for people. */
-export interface DataStatus extends Omit<DataConfig, "skipsConfirm"> {
+export interface DataStatus extends Omit<DataConfig, "skipsConfirm" | "confirmsCrash" | "waitMs"> {
   readonly sites: readonly SiteData[];
   /** For the leader's own use. `abandons`: all that the source is known to have had. */
   readonly behind?: Behind & { readonly abandons: readonly Branch[] };

@@ -92,6 +92,8 @@ export const OUTAGE_VERSION = 15;
 export const DURABLE_VERSION = 16;
 /** Records have kinds of their own and fields, and a plan has a cause. */
 export const FIELDS_VERSION = 16;
+/** Checks without a `timeout` accept late answers, and `confirmCrash: true` is stored. */
+export const LATE_ANSWERS_VERSION = 16;
 
 /** The oldest release that may run beside this one. */
 export const PREVIOUS_RELEASE = { version: "0.5.0", logVersion: 15 } as const;

@@ -21,6 +21,8 @@ export interface ClientCheck {
   readonly probe: SingleProbe | CombinedProbe;
   readonly intervalMs: number;
   readonly timeoutMs: number;
+  /** No `timeout` is stated, and this replaces `timeoutMs`, which is the default of 0.5.0. */
+  readonly lateMs?: number;
 }
 
 /** It has two parts, where the key of a site's target has three. */
@@ -84,7 +86,7 @@ export const EXPECTED_FAILURES = {
   move: "a planned move is running",
   ttl: "caches may still hold the old address",
   start: "the group is starting",
-  restart: "its database was stopped under a hold",
+  restart: "its service is being restarted",
 } as const;
 export type ExpectedFailure = keyof typeof EXPECTED_FAILURES;
 

@@ -119,7 +119,7 @@ function addPrimary(found: Conditions, report: GroupReport): void {
   const site = primaryOf(report);
   const verdict = sites.find((one) => one.site === site)?.verdict;
   const unlessMoving = plan?.status === "running" || standing.action === "switch" ? "notice" : "critical";
-  // The hold is the alarm, and pages nobody.
+  // A restart pages nobody.
   const unlessExpected = report.clients?.expected === "restart" ? "notice" : unlessMoving;
   if (sites.length > 0 && sites.every((one) => one.verdict === "down")) found.add("all_down", null);
   else if (site === null) found.add("no_primary", null, unlessMoving);
@@ -151,7 +151,11 @@ function addSwitch(found: Conditions, report: GroupReport, nowMs: number | null)
   const isAlarming = noteworthy && report.clients?.expected !== "restart";
   if (action === "switch") found.add("about_to_move", { code, message });
   else if (!isAtRest || noteworthy)
-    found.add("not_moving", { code, message }, isAlarming ? "warning" : "info");
+    found.add(
+      "not_moving",
+      { code, message },
+      isAlarming ? "warning" : code === "failover_waits" ? "notice" : "info",
+    );
 }
 
 function addStandbys(found: Conditions, report: GroupReport): void {

@@ -100,6 +100,12 @@ export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fa
   return { step: "precheck", site, stops: "nobody", target, code: "no_verdict", message: `${target} ${why}` };
 }
 
+/** The warning about a check that passes, but slowly. It keeps its wording while that lasts. */
+export function slowFault(target: TargetKey, site: SiteId, limitMs: number): Fault {
+  const message = `${target} answers slowly, and would count as down beyond ${limitMs / 1000} s: look at the load on site ${site}`;
+  return { step: "precheck", site, stops: "nobody", target, code: "slow_check", message };
+}
+
 /** A problem that an agent found on its host; it concerns a switch to the agent's site. */
 export interface HostFault extends Pick<Fault, "code" | "message"> {
   /** False: the host could still serve. */
@@ -281,6 +287,7 @@ export const READINESS_CODES = {
   no_majority: "without the primary's site, too few witnesses would be left to decide",
   primary_unseen: "too few witnesses would see the primary down if its service or its whole site failed",
   no_verdict: "a warning: a check tells a witness neither up nor down, or would not if its target failed",
+  slow_check: "a warning: a check without a `timeout` passes, but keeps taking more than a second",
   service_certificate: "a warning: a certificate that a check was shown is about to expire",
   disk_fault:
     "a witness's disk is full, stalled or read-only, so that witness does not count towards the majority for a failover",

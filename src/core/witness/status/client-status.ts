@@ -73,7 +73,7 @@ export class ClientStatuses {
   constructor(context: WitnessContext, observer: Observer) {
     this.#context = context;
     this.#observer = observer;
-    this.#votes = new ClientVotes(context, observer);
+    this.#votes = new ClientVotes(context, observer, (group) => this.#isRestarting(group));
     this.parts = new ServiceParts(context, observer);
   }
 
@@ -289,6 +289,11 @@ export class ClientStatuses {
 
   /** A restart outlasts its hold, so the last hold counts also after a resume. */
   #isRestarting(group: GroupConfig): boolean {
+    const { monoMs } = this.#context;
+    const watch = this.#observer.clientProbes.all.get(group.id)?.watch;
+    const checkMs = watch?.opinion === "down" ? monoMs - watch.sinceMs : 0;
+    if (this.#observer.waits.isRestarting(group, Math.max(checkMs, this.#timers.ageMs(group.id, monoMs))))
+      return true;
     return !this.#heldUnasked.has(group.id) && this.#observer.restarts.isRestarting(group);
   }
 

@@ -4,8 +4,10 @@
  * With a leader, it takes a majority of all witnesses to begin or end "not served". Without one, a witness cannot tell
  * a lost site from a broken link. It then speaks only for itself, and only if nothing points to a fault of its own.
  */
+
 import type { WitnessId } from "../../base/ids.js";
 import type { ClientWatch, Detector } from "../../health/health.js";
+import type { GroupConfig } from "../../model/config.js";
 import { probeText } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import {
@@ -16,7 +18,6 @@ import {
   failureText,
 } from "../../model/status/clients.js";
 import type { ClientProbes } from "../views/client-probes.js";
-import type { HeldRestarts } from "../views/held-restarts.js";
 import type { Observer } from "../views/observer.js";
 import type { Views } from "../views/views.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -33,16 +34,20 @@ export class ClientVotes {
   readonly #probes: ClientProbes;
   readonly #views: Pick<Views, "observationOf">;
   readonly #detector: Pick<Detector, "reaches">;
-  readonly #restarts: HeldRestarts;
+  readonly #isRestarting: (group: GroupConfig) => boolean;
   /** The checks that failed here while the cluster saw them pass, and have not passed since. */
   readonly #outvoted = new WeakSet<ClientWatch>();
 
-  constructor(context: WitnessContext, { clientProbes, views, detector, restarts }: Observer) {
+  constructor(
+    context: WitnessContext,
+    { clientProbes, views, detector }: Observer,
+    isRestarting: (group: GroupConfig) => boolean,
+  ) {
     this.#context = context;
     this.#probes = clientProbes;
     this.#views = views;
     this.#detector = detector;
-    this.#restarts = restarts;
+    this.#isRestarting = isRestarting;
   }
 
   update(hasLeader: boolean): void {
@@ -95,8 +100,8 @@ export class ClientVotes {
         : { ...unknown, expected, message: `${message}, but ${EXPECTED_FAILURES[expected]}` };
     }
     const failure = failureText(failing, texts.down);
-    if (!isLocal && this.#restarts.isRestarting(probed.group))
-      return { ...unknown, message: `${failure}, but its database was stopped under a hold` };
+    if (!isLocal && this.#isRestarting(probed.group))
+      return { ...unknown, expected: "restart", message: `${failure}, but ${EXPECTED_FAILURES.restart}` };
     if (!isLocal || passing.length > 0 || watch.opinion !== "down")
       return { ...unknown, message: `${failure}, but no majority has confirmed that` };
     if (noted === undefined && this.#outvoted.has(watch))

@@ -3,7 +3,7 @@
  *
  * Detection + one commit + hooks + route step. A killed service is definite evidence: interval x fall + timeout. A dead
  * host is silence, and takes as many probes as `falseAlarm` demands of a clean link; on a link that loses packets,
- * more. The bound says nothing of a plan step that fails and is retried. It holds when all groups move at once, also
+ * more. The bound says nothing of a restart that is waited for, or of a step that is retried. It holds when all groups move at once, also
  * for the last of them.
  *
  * Where agents hold the ticket as a lease, fencing takes at most the lease's lifetime; the site's confirmation that
@@ -13,8 +13,9 @@
 import type { ExecHook } from "../../../kinds/routes/spec.js";
 import { routeSpecOf } from "../../../kinds/routes/specs.js";
 import { memoize } from "../../base/memoize.js";
-import { silencesNeeded } from "../../health/health.js";
+import { lateDelayMs, silencesNeeded } from "../../health/health.js";
 import { grantorWaitMs, leaseTerms, stopField, stopMsOf, stopWaitMs } from "../../model/agents/lease.js";
+import { silenceWaitMs } from "../../model/agents/service-change.js";
 import type { ClusterConfig, GroupConfig, TargetConfig } from "../../model/config.js";
 import * as model from "../../model/config.js";
 import { beatLimitMs } from "../../model/heartbeat.js";
@@ -104,7 +105,7 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
   const { fence } = group;
   const isLeased = fence.kind === "agent";
   const detectKilledMs = slowest(group, (target) => killedMs(target, tickMs));
-  const detectMs = Math.max(slowest(group, silentMs), detectKilledMs);
+  const detectMs = Math.max(slowest(group, silentMs), detectKilledMs, silenceWaitMs(config, group.id));
   const agreeMs = viewIntervalMs + 2 * heartbeatMs;
   const electMs = 2 * electionMaxMs;
   const stopMs = stopWaitMs(stopMsOf(group), terms);
@@ -191,7 +192,11 @@ function killedMs(target: TargetConfig, tickMs: number): number {
 function silentMs(target: TargetConfig): number {
   if (target.probe.kind === "heartbeat") return beatLimitMs(target);
   const silences = Math.max(target.fall, silencesNeeded(target.falseAlarm));
-  return silences * Math.max(target.intervalMs, target.timeoutMs) + target.timeoutMs;
+  return (
+    silences * Math.max(target.intervalMs, target.timeoutMs) +
+    target.timeoutMs +
+    lateDelayMs(target, silences)
+  );
 }
 
 function hookMs(hook: ExecHook | null): number {

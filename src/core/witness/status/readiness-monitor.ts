@@ -4,11 +4,13 @@
  * A change counts when it is seen twice, some seconds apart: the restart of a witness should wake nobody. Only groups
  * affected by an event or waiting on a timer are checked.
  */
+import { movingWith } from "../../model/agents/service-change.js";
 import type { GroupConfig } from "../../model/config.js";
 import { REJOIN_WAITS } from "../../model/database/data.js";
 import { lookup } from "../../model/group.js";
 import { type Obstacle, PRIMARY_UNKNOWN, type Readiness } from "../../model/status/readiness.js";
 import { policyInputOf } from "../policy-input.js";
+import type { FailoverWaits } from "../views/failover-waits.js";
 import type { WitnessContext } from "../witness-context.js";
 import { readinessOf } from "./readiness.js";
 
@@ -26,12 +28,14 @@ type Context = Pick<WitnessContext, "state" | "moment" | "preflightMs" | "propos
 
 export class ReadinessMonitor {
   readonly #context: Context;
+  readonly #waits: Pick<FailoverWaits, "of">;
   /** Ordered by due time. */
   readonly #watched = new Map<string, Watch>();
   #checkedAtMonoMs: number | null = null;
 
-  constructor(context: Context) {
+  constructor(context: Context, waits: Pick<FailoverWaits, "of">) {
     this.#context = context;
+    this.#waits = waits;
   }
 
   /** Called on losing leadership. */
@@ -70,6 +74,8 @@ export class ReadinessMonitor {
     const input = policyInputOf(state, id, { nowMs: moment.nowMs });
     // A group that never had a primary has notes of its own.
     if (input === null || input.state.ticket.site === null || input.state.leave !== undefined) return null;
+    // The end of the wait brings its own news.
+    if (Object.keys(this.#waits.of(movingWith(input.config, id))).length > 0) return {};
     const current = input.state;
     const readiness = readinessOf(state, input);
     const worst = worstObstacle(readiness);

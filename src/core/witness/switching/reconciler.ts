@@ -16,6 +16,7 @@ import { type DataWatch, evaluateGroup } from "../../health/health.js";
 import { straysOf } from "../../model/agents/agent-faults.js";
 import { hasUnknownFailsafe, PRIMARY_SILENT } from "../../model/agents/failsafe.js";
 import { allWatched } from "../../model/agents/lease.js";
+import { movingWith } from "../../model/agents/service-change.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import { currentStep } from "../../model/group.js";
@@ -54,6 +55,7 @@ import type { BootstrapDriver } from "../members/bootstrap-driver.js";
 import type { LeadershipTransfer } from "../members/leadership-transfer.js";
 import type { Upgrade } from "../members/upgrade.js";
 import { decideCommand, policyInputOf } from "../policy-input.js";
+import type { FailoverWaits } from "../views/failover-waits.js";
 import type { HeldRestarts } from "../views/held-restarts.js";
 import type { CurrentRecords, Views } from "../views/views.js";
 import type { Moment, WitnessContext } from "../witness-context.js";
@@ -81,6 +83,7 @@ interface Parts {
   readonly newSite: Pick<NewSiteWatch, "evaluate">;
   readonly data: Pick<DataWatch, "evaluateGrant" | "awaited">;
   readonly restarts: Pick<HeldRestarts, "isRestarting">;
+  readonly waits: Pick<FailoverWaits, "of">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -275,6 +278,7 @@ export class Reconciler {
       isSilent: this.#parts.failsafeMembers.isSilent,
       isOverdue: this.#parts.failsafeMembers.isOverdue,
       shutdownOf: this.#parts.grantor.shutdownOf,
+      waits: this.#parts.waits.of(movingWith(config, group.id)),
     };
     const input = policyInputOf(state, group.id, present, (member, standing) => {
       const evaluated = this.#verdictsOf(config, member, standing);
@@ -486,6 +490,8 @@ export class Reconciler {
       ...seen,
       evaluateLoss: () => this.#parts.data.evaluateGrant(group, plan),
       hasDiscovered,
+      isPartnerPending:
+        input.partners?.some((one) => this.#context.isProposed(`group ${one.group.id}`)) === true,
       turns,
       me: this.#context.self,
       mine: (key) => this.#mine.get(key.group) === keyText(key),

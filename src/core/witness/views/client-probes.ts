@@ -5,6 +5,7 @@
 import { nextFraction, randomState } from "../../base/random.js";
 import { ClientWatch, type Detector, ProbePace } from "../../health/health.js";
 import {
+  answerLimitMs,
   type ClusterConfig,
   cacheSeconds,
   findGroup,
@@ -72,13 +73,13 @@ export class ClientProbes {
       if (one === undefined || this.awaitsNames(one) || !one.watch.start(this.#probes, context.monoMs))
         continue;
       // The allow lists know a secret by its object in the current configuration.
-      const { probe: spec, timeoutMs } = one.group.client ?? one.watch.check;
+      const check = one.group.client ?? one.watch.check;
       context.emit({
         kind: "probe",
         target: clientKey(one.group.id),
         probe: this.#probes++,
-        spec,
-        timeoutMs,
+        spec: check.probe,
+        timeoutMs: answerLimitMs(check),
       });
       this.#detector.touch(one.group.id);
       allowed--;

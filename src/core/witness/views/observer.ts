@@ -1,4 +1,5 @@
 /** Everything that a witness sees: it schedules the probes, forms its own view, and exchanges views with its peers. */
+
 import { DataWatch, Detector, wasLastDown } from "../../health/health.js";
 import type { AgentReply } from "../../model/agents/agent.js";
 import { lookup, runningPlan } from "../../model/group.js";
@@ -9,10 +10,12 @@ import { BeatRelay } from "./beat-relay.js";
 import { ClientProbes } from "./client-probes.js";
 import { PrimaryDiscovery } from "./discovery.js";
 import { ExtraTicks } from "./extra-ticks.js";
+import { FailoverWaits } from "./failover-waits.js";
 import { FailureAges } from "./failure-ages.js";
 import { FirstRefusals } from "./first-refusals.js";
 import { HeldRestarts } from "./held-restarts.js";
 import { PreflightSchedule } from "./preflights.js";
+import { PrimaryPrompts } from "./primary-prompts.js";
 import { type OutdatedViewListener, ViewExchange } from "./view-exchange.js";
 import { Views } from "./views.js";
 
@@ -30,10 +33,12 @@ export class Observer {
   readonly preflights: PreflightSchedule;
   readonly clientProbes: ClientProbes;
   readonly failureAges: FailureAges;
+  readonly waits: FailoverWaits;
   readonly views: Views;
   readonly viewExchange: ViewExchange;
   readonly #context: WitnessContext;
   readonly #firstRefusals: FirstRefusals;
+  readonly #prompts: PrimaryPrompts;
   readonly #beatRelay: BeatRelay;
 
   constructor(context: WitnessContext, { onGroupChanged, onOutdatedView }: Listeners) {
@@ -58,6 +63,8 @@ export class Observer {
     this.preflights = new PreflightSchedule(context, this.detector);
     this.clientProbes = new ClientProbes(context, this.detector);
     this.failureAges = new FailureAges(context, this.detector);
+    this.waits = new FailoverWaits(context, this.failureAges);
+    this.#prompts = new PrimaryPrompts(context);
     this.views = new Views(2 * timings.viewIntervalMs, onGroupChanged);
     const { detector, views, discovery, preflights, clientProbes } = this;
     const parts = { detector, views, discovery, preflights, clientProbes, onOutdatedView };
@@ -76,6 +83,7 @@ export class Observer {
         ...(wasLastDown(state, probe.target) && { wasDown: true }),
       });
     this.#firstRefusals.onTick();
+    this.#prompts.onTick();
     this.restarts.onTick();
     this.clientProbes.onTick(stalled, busy);
     this.#beatRelay.onTick();
@@ -88,6 +96,7 @@ export class Observer {
 
   onProbed({ target, probe, result }: Extract<Input, { kind: "probed" }>): void {
     this.preflights.onProbed(target, result);
+    this.#prompts.onProbed(target, result);
     if (isClientKey(target)) return this.clientProbes.onProbed(target, probe, result);
     this.detector.onProbed(target, probe, result, this.#context.monoMs);
     if (result.kind === "definite") this.#firstRefusals.send();

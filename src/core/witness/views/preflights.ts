@@ -9,6 +9,7 @@ import { type Epoch, epoch, type SiteId } from "../../base/ids.js";
 import type { Detector } from "../../health/health.js";
 import { agentsAt, stopMsOf } from "../../model/agents/lease.js";
 import {
+  answerLimitMs,
   type ClusterConfig,
   findGroup,
   type GroupConfig,
@@ -29,6 +30,7 @@ import {
   type Preflight,
   type PreflightResult,
   SERVICE_CERTIFICATE,
+  slowFault,
   worstFaults,
 } from "../../model/status/readiness.js";
 import { lacksMeans, mayPass } from "../../model/step.js";
@@ -56,7 +58,7 @@ interface Schedule {
   found: { readonly faults: readonly Fault[]; readonly epoch: Epoch; readonly atMonoMs: number } | null;
 }
 
-type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "touch">;
+type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "isSlow" | "touch">;
 
 type Context = Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
 
@@ -177,7 +179,7 @@ export class PreflightSchedule {
     return [{ group: id, checked: found !== null, epoch: since, faults }];
   }
 
-  /** The checks that give this witness no verdict, the required ones first. */
+  /** The checks that give this witness no verdict, the required ones first, and then the slow ones. */
   #ofChecks({ id, sites }: GroupConfig): readonly Fault[] {
     return sites.flatMap(({ site, targets }) => {
       const faults: Fault[] = [];
@@ -187,6 +189,8 @@ export class PreflightSchedule {
         if (why !== null)
           faults[isRequiredOfPrimary(target) ? "unshift" : "push"](noVerdictFault(key, site, why));
       }
+      for (const target of targets.filter((one) => this.#detector.isSlow(targetKey(id, site, one.id))))
+        faults.push(slowFault(targetKey(id, site, target.id), site, answerLimitMs(target)));
       return worstFaults(faults);
     });
   }

@@ -32,6 +32,7 @@ import {
   LEAVE_STAGES,
   type LeaveOrder,
 } from "../../../core/model/agents/leave.js";
+import { SERVICE_STATES, type ServiceChange } from "../../../core/model/agents/service-change.js";
 import { SHUTDOWN_STAGES } from "../../../core/model/agents/shutdown.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/status/readiness.js";
@@ -123,6 +124,7 @@ const claim = message<AgentGroupReport>({
   looks: optional(count),
   unit: optional(text),
   isIndirect: optional(flag),
+  service: optional(message<ServiceChange>({ state: oneOf(SERVICE_STATES), what: text })),
   ports: optional(
     message<ReportedPorts>({ named: entries, assumed: entries, open: entries, allow: entries }),
   ),

@@ -16,7 +16,7 @@ test("a systemd-analyze that cannot evaluate a condition calls it neither false 
   const unit = readUnit("Id=w.service\nLoadState=loaded\nFragmentPath=/w.service");
   const warnings = async (said: string): Promise<string> => {
     install("systemd-analyze", `echo "${said}" >&2; exit 1`);
-    return (await serviceWarnings([{ unit, isListed: true, after: "", needs: "", stopMs: 0 }])).join();
+    return (await serviceWarnings([{ unit, isListed: true, after: "", mount: undefined, stopMs: 0 }])).join();
   };
   assert.match(await warnings("Conditions failed."), /would not start/);
   assert.doesNotMatch(await warnings("unrecognized option '--unit=w.service'"), /would not start/);

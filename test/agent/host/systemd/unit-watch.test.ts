@@ -15,6 +15,9 @@ const RUNNING: WatchedUnit = {
   RestartUSecNext: "",
   NRestarts: "0",
   RuntimeMaxUSec: "infinity",
+  InactiveExitTimestampMonotonic: "0",
+  ActiveExitTimestampMonotonic: "0",
+  ExecMainExitTimestampMonotonic: "0",
 };
 const WAITING = { ActiveState: "activating", SubState: "auto-restart", MainPID: "0" };
 const CRASHED = { ...WAITING, Result: "exit-code" };

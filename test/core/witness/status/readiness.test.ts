@@ -272,17 +272,20 @@ test("the log hears when a spent budget ends by itself", () => {
     decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps: ["precheck", "route"] }),
   );
   runToEnd(report(log, W, []));
-  const notes = new ReadinessMonitor({
-    get state() {
-      return log.state;
+  const notes = new ReadinessMonitor(
+    {
+      get state() {
+        return log.state;
+      },
+      get moment() {
+        return { monoMs: log.nowMs, nowMs: log.nowMs };
+      },
+      preflightMs: 30_000,
+      isProposed: () => false,
+      propose: (_: string, command: Command) => log.must(command).accepted,
     },
-    get moment() {
-      return { monoMs: log.nowMs, nowMs: log.nowMs };
-    },
-    preflightMs: 30_000,
-    isProposed: () => false,
-    propose: (_: string, command: Command) => log.must(command).accepted,
-  });
+    { of: () => ({}) },
+  );
   notes.update([{ id: "shop" }]);
   const seen = new Set<string | undefined>();
   for (let second = 0; second < 620; second++) {
@@ -318,6 +321,7 @@ function scheduled(log: Log) {
     faultsOfAgent: () => [],
     hasServices: () => null,
     whyNoVerdict: () => null,
+    isSlow: () => false,
     touch: () => undefined,
   });
   const run = (untilMs: number, faults: readonly Fault[], at = log.group.lastEpoch): number[] => {
@@ -440,20 +444,23 @@ test("a site that would refuse clients still gets every move, and is then not ca
 test("the log hears once of a standby that would refuse clients, of anything worse, and of the repair", () => {
   const log = settled();
   const noted: (string | null)[] = [];
-  const notes = new ReadinessMonitor({
-    get state() {
-      return log.state;
+  const notes = new ReadinessMonitor(
+    {
+      get state() {
+        return log.state;
+      },
+      get moment() {
+        return { monoMs: log.nowMs, nowMs: log.nowMs };
+      },
+      preflightMs: 30_000,
+      isProposed: () => false,
+      propose: (_: string, command: Command) => {
+        if (command.kind === "readiness") noted.push(command.code);
+        return log.must(command).accepted;
+      },
     },
-    get moment() {
-      return { monoMs: log.nowMs, nowMs: log.nowMs };
-    },
-    preflightMs: 30_000,
-    isProposed: () => false,
-    propose: (_: string, command: Command) => {
-      if (command.kind === "readiness") noted.push(command.code);
-      return log.must(command).accepted;
-    },
-  });
+    { of: () => ({}) },
+  );
   for (const faults of [[REFUSES], [{ ...REFUSES, message: "port 443" }], [REFUSES, EDITED], []]) {
     report(log, W, faults);
     for (let second = 0; second < 30; second++) {

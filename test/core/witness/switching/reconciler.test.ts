@@ -65,6 +65,7 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
     data: { evaluateGrant: () => null, awaited: () => [] },
     views: new Views(400),
     restarts: { isRestarting: () => false },
+    waits: { of: () => ({}) },
     gaps: { ofSwitch: () => undefined },
     outages: { measure: () => undefined },
     grantor: {
