@@ -32,6 +32,12 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
       summary: "failover times beside the latest release (or --against DIR) and Keepalived; needs root",
     },
     {
+      name: "guided",
+      file: new URL("./bench/guided.js", import.meta.url),
+      summary:
+        "a killed service and a lost site with the guided setup, beside the latest release; needs root",
+    },
+    {
       name: "harm",
       file: new URL("./bench/harm.js", import.meta.url),
       summary: "what restarts, upgrades and lost witnesses cost clients; needs root and 45 minutes",

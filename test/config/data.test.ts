@@ -60,12 +60,19 @@ test("a site may need any one of its databases' agents, and should then check an
   assert.deepEqual(paths(elects("fence: { agent: { stop: 5s } }")), ["groups.shop.sites.a.agents"]);
 });
 
-test("`confirmCrash: false` needs `loss: none`, and only that value is stored", () => {
+test("`confirmCrash: false` needs `loss: none`, and only `true` differs from the default", () => {
   assert.deepEqual(paths(withLoss("1MB, confirmCrash: false")), ["groups.shop.data.confirmCrash"]);
-  const { config } = accept(withLoss("none, confirmCrash: true"));
-  assert.deepEqual(config, accept(withLoss("none")).config);
-  const changes = differencesOf(config, accept(withLoss("none, confirmCrash: false")).config);
-  assert.match(changes.map(({ text }) => text).join(), /confirmCrash \w+ → \w+$/);
+  const changes = (value: string): string =>
+    differencesOf(accept(withLoss("none")).config, accept(withLoss(`none, confirmCrash: ${value}`)).config)
+      .map(({ text }) => text)
+      .join();
+  assert.match(changes("true"), /confirmCrash \w+ → \w+$/);
+  assert.equal(changes("false"), "");
+});
+
+test("`wait` needs an amount under `loss`", () => {
+  assert.deepEqual(paths(withLoss("none, wait: 5s")), ["groups.shop.data.wait"]);
+  assert.equal(accept(withLoss("1MB, wait: 0s")).config.groups[0]?.data?.waitMs, 0);
 });
 
 test("`strict` needs `loss: none`, and is stored only when it is on", () => {

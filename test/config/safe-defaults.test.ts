@@ -1,4 +1,5 @@
 /** What a file means when it leaves out `tls` or `fence`. */
+
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +7,8 @@ import { test } from "node:test";
 import { markNewData, withTlsDefault } from "../../src/agent/tls-default.js";
 import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
-import { groupsLackingFence, withTlsInForce } from "../../src/config/inherit.js";
+import { groupsLackingFence, withDefaultsInForce, withTlsInForce } from "../../src/config/inherit.js";
+import { allTargets } from "../../src/core/model/config.js";
 import { runningRefusal } from "../../src/witness/config/validate.js";
 import { temporaryDirectory } from "../support/directories.js";
 import { accept, changed, GOOD, refuse } from "./fixture.js";
@@ -26,6 +28,16 @@ test("a text that a cluster without TLS runs on keeps that meaning, and its hash
   const read = parseConfig(GOOD, "");
   assert.ok(read.kind === "accepted");
   assert.equal(withTlsInForce(read, accept(PLAIN).config).hash, accept(PLAIN).hash);
+});
+
+test("only a check without a timeout accepts late answers, and not before its cluster has had a change", () => {
+  const lateOf = (text: string) => allTargets(accept(text).config)[0]?.target.lateMs;
+  assert.deepEqual([lateOf(GOOD), lateOf(`${GOOD}probes: { timeout: 500ms }\n`)], [5000, undefined]);
+  const read = parseConfig(GOOD, "");
+  assert.ok(read.kind === "accepted");
+  const former = accept(`${GOOD}probes: { timeout: 500ms }\n`);
+  assert.equal(withDefaultsInForce(read, former.config).hash, former.hash);
+  assert.equal(withDefaultsInForce(read, read.config).hash, read.hash);
 });
 
 test("a running cluster cannot skip `prefer`, in either direction", () => {

@@ -45,6 +45,7 @@ const STAGE_BY_PATH: readonly (readonly [start: string, stage: string])[] = [
   ["e2e/add-leave", "add"],
   ["e2e/guided-application", "add"],
   ["e2e/patch-night", "reboots"],
+  ["e2e/restarts", "reboots"],
   ["e2e/application", "application"],
   ["e2e/manual-", "manual"],
   ["e2e/containers/compose", "compose"],
@@ -137,6 +138,16 @@ function partsOf(job: Job, seed: number): Job[] {
       name: `${job.name}#${name}`,
       cases: [`${name} is never opened to more clients, and replicates encrypted`],
     }));
+  if (job.name === "test/e2e/restarts.slow.ts")
+    return ["nginx", ...Object.keys(LAB_DATABASES)].map((name) => ({
+      ...job,
+      name: `${job.name}#${name}`,
+      cases: [
+        name === "nginx"
+          ? "nginx and PHP-FPM are restarted, and the group moves only if they stay away"
+          : `${name} is restarted in place`,
+      ],
+    }));
   const server = SERVERS.find(({ name }) => job.name === `test/e2e/databases/${name}.slow.ts`);
   if (server === undefined) return [job];
   return batchesOf(server, seed).map(({ cases, isRepeat, isRandom }) => ({
@@ -205,6 +216,7 @@ function benchmarkJobs(): Job[] {
     "cost/witness": `cost --against ${LATEST.version} --turns 2`,
     "failover/times": "failover",
     "failover/loss": "failover --only loss,estimate --minutes 10",
+    "failover/guided": "guided",
     "peers/patroni": "postgresql",
     "harm/events": "harm",
     "scale/groups": "scale 300",

@@ -1,4 +1,5 @@
 /** A group moves when waiting will not help, and only then. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterShape } from "../../sim/document.js";
@@ -6,6 +7,8 @@ import { PATIENCE_ROUNDS, type PatienceRound } from "../../sim/fault-plan.js";
 import { drawPatiencePlan, PATIENT_CLUSTER } from "../../sim/patience-rounds.js";
 import { runSimulation } from "../../sim/run.js";
 import { Violation } from "../../sim/violation.js";
+import { DataScene, LOSS } from "./data-fixture.js";
+import { withGroups } from "./failsafe-fixture.js";
 
 function play(round: PatienceRound, shape: Partial<ClusterShape>): void {
   const cluster = { ...PATIENT_CLUSTER, ...shape };
@@ -27,3 +30,39 @@ for (const round of ["crash", "blip", "lost site", "late return"] as const)
 
 for (const round of ["restart", "late return"] as const)
   test(`groups that move together: ${round}`, () => play(round, { ...LOSSY, groups: 2, together: "chain" }));
+
+/** Its failover begins as soon as the site is down, and then waits 20 s for the services. */
+function impatientScene(shape: Partial<ClusterShape> = {}): DataScene {
+  const longHoldDown = withGroups((group) => ({ ...group, holdDownMs: 60_000 }));
+  return new DataScene(1, LOSS, { dataWaitMs: 0, stopMs: 20_000, ...shape }, longHoldDown).settlesAt("a");
+}
+
+function returnsDuringFence(scene: DataScene, decide = (): void => undefined): void {
+  const reconnect = scene.isolate("a");
+  decide();
+  scene.untilFence();
+  reconnect();
+}
+
+test("an old site regains the ticket under a new epoch, once in a hold-down", () => {
+  const scene = impatientScene();
+  returnsDuringFence(scene);
+  scene.settlesAt("a");
+  assert.deepEqual([scene.group()?.ticket.epoch, scene.group()?.plan?.kind], [3, "rollback"]);
+  assert.ok(scene.state.history.some(({ message }) => /failover of shop to b was called off/.test(message)));
+  returnsDuringFence(scene);
+  scene.writesAt("b");
+});
+
+test("an old site regains nothing from a person's move, or where a hook may have powered it off", () => {
+  const ordered = impatientScene();
+  ordered.hold();
+  returnsDuringFence(ordered, () => {
+    ordered.world.run(3000);
+    ordered.switchover("b", { primaryDown: true });
+  });
+  ordered.writesAt("b");
+  const hooked = impatientScene({ powerOff: true });
+  returnsDuringFence(hooked);
+  hooked.writesAt("b");
+});

@@ -10,17 +10,18 @@ export interface ResumeOptions extends ChangeOptions {
   readonly yes: boolean;
 }
 
-/** Without a terminal nobody could answer, so it only warns. */
 export async function resume(group: string, options: ResumeOptions, cli: Cli): Promise<void> {
+  const mayAsk = !options.yes && process.stdin.isTTY;
   const accepted = await withClient(options, cli.note, async (client) => {
-    const { report, asOfIndex } = await client.explain({ group });
-    const { code, withheld, message } = report.standing;
+    // A script is only warned, and its write may outlast a failure that the read does not.
+    const seen = await client.explain({ group }).catch((error) => (mayAsk ? Promise.reject(error) : null));
     const request = { kind: "resume", group, by: options.by } as const;
-    if (code !== "hold_blocks" || withheld === undefined) return client.write(request);
+    const { code, withheld, message } = seen?.report.standing ?? {};
+    if (seen === null || code !== "hold_blocks" || withheld === undefined) return client.write(request);
     cli.note(`${cli.paint.yellow("warning:")} ${group} will fail over to ${withheld.to} at once: ${message}`);
-    if (options.yes || !process.stdin.isTTY) return client.write(request);
+    if (!mayAsk) return client.write(request);
     if (!(await confirmed("Resume, and fail over? [y/N] "))) throw calledOffError(`${group} stays on hold`);
-    return client.write({ ...request, ifIndex: asOfIndex });
+    return client.write({ ...request, ifIndex: seen.asOfIndex });
   });
   printAccepted(accepted, options, cli);
 }

@@ -40,7 +40,7 @@ test("other servers are not taken for a database", async () => {
 
 test("only PostgreSQL can promise to lose nothing", async () => {
   const prompter = new Prompter();
-  assert.deepEqual(await askLoss("postgresql", prompter, "None"), { loss: "none", confirmCrash: false });
+  assert.deepEqual(await askLoss("postgresql", prompter, "None"), { loss: "none" });
   assert.deepEqual(await askLoss("redis", prompter, "1GB"), { loss: "1GB" });
   await assert.rejects(askLoss("mariadb", prompter, "none"), /--loss.*"none".*does not wait.*16MB/);
   for (const bad of ["0", "16", "2TB", "yes"])

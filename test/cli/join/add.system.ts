@@ -114,7 +114,7 @@ test("a database is added without its standby, and only with --loss", async (t) 
     serving: "b",
     loss: "none",
   });
-  assert.deepEqual(parse(await shown()).groups.db.data, { loss: "none", confirmCrash: false });
+  assert.deepEqual(parse(await shown()).groups.db.data, { loss: "none" });
 
   const other = words.replace(".51", ".52").replace("name db", "name db2 --units none --despite-checks");
   refused(await run(line(other)), /--loss is missing.*nothing would promote.*--stateless/);

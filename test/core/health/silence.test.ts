@@ -80,6 +80,12 @@ describe("arithmetic of silence", () => {
     path.learnAlarm(8, 6);
     assert.ok(path.requiredRun(1e-6) > 8, "after the second short one");
   });
+
+  test("one outage of a host with three targets is one false alarm", () => {
+    const path = clean(1000);
+    for (const target of ["web", "api", "db"]) path.learnAlarm(8, 6, target);
+    assert.equal(path.requiredRun(1e-6), 7);
+  });
 });
 
 /** Lines from 1 to 80 % silence, thin and in bursts. */

@@ -98,6 +98,13 @@ export const PATIENCE: readonly Mutant[] = [
     plan("regain", "!isBack || input.isPartnerPending", "true"),
   ),
   bug(
+    "PA15",
+    "an old site regains the ticket again and again",
+    "Stuck",
+    "once in a hold-down",
+    plan("regain", "!movesOf(state).some(isRecent)", "true"),
+  ),
+  bug(
     "PA14",
     "the fence ends before a returning site's checks can pass",
     NEEDLESS,

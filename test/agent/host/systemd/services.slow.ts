@@ -291,6 +291,15 @@ onHost("nothing starts without a deadline, after it, or at boot", async (host) =
   assert.ok(host.isMounted(DISK) && host.hasProcesses(WORKER));
 });
 
+onHost("stopping a unit leaves the others running, unless it is their mount", async (host) => {
+  await host.tie([MOUNT, WORKER, "second.service"]);
+  await host.order(HOUR, "start");
+  await host.run("systemctl stop worker");
+  assert.ok(host.hasProcesses("second.service"));
+  await host.run(`systemctl start worker; systemctl stop '${MOUNT}'`);
+  assert.ok(host.isIdle);
+});
+
 onHost("units stop in reverse, and a timer's job before the mount", async (host) => {
   await host.addUnits({ "job.timer": "[Timer]\nOnCalendar=*:*:*\nAccuracySec=1ms", "job.service": NOTING });
   await host.tie([MOUNT, WORKER, "second.service", "job.timer"]);

@@ -19,19 +19,25 @@ export function skipWiki(): string | false {
   );
 }
 
-/** Lets `apt install` work without a network, and gives nginx and PostgreSQL the state of a new installation. */
-export async function prepareHost(host: Machine): Promise<void> {
+/** Lets `apt install` work without a network. */
+export async function useArchive(host: Machine): Promise<void> {
   host.write(
     "/etc/apt/apt.conf.d/offline",
     `Dir::Cache::Archives "${PACKAGES}/archives"; Dir::State::Lists "${PACKAGES}/lists"; APT::Get::Assume-Yes true;`,
   );
-  const units = ["postgresql.service", "postgresql@.service", "timers.target"];
-  for (const path of ["/etc/nginx/nginx.conf", ...units.map((unit) => `/lib/systemd/system/${unit}`)])
-    host.write(path, readFileSync(path));
   // The lab's machines do not run systemd-tmpfiles, which creates PHP-FPM's folder at boot.
   await host.addUnits({ "php8.2-fpm.service.d/run.conf": "[Service]\nRuntimeDirectory=php" });
   await host.run(`echo 'debconf debconf/frontend select Noninteractive' | debconf-set-selections
-    rm -rf /etc/apt/apt.conf.d/99needrestart /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
+    rm -f /etc/apt/apt.conf.d/99needrestart`);
+}
+
+/** Gives nginx and PostgreSQL the state of a new installation. */
+export async function prepareHost(host: Machine): Promise<void> {
+  const units = ["postgresql.service", "postgresql@.service", "timers.target"];
+  for (const path of ["/etc/nginx/nginx.conf", ...units.map((unit) => `/lib/systemd/system/${unit}`)])
+    host.write(path, readFileSync(path));
+  await useArchive(host);
+  await host.run(`rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
     systemctl add-wants multi-user.target timers.target
     systemctl restart nginx
     pg_createcluster 15 main
