@@ -1,6 +1,6 @@
 /**
- * The ending `patience`: things happen to the primary of a healthy cluster, one at a time. The group must stay, and page
- * nobody, while waiting helps (S5), and must move once it does not (S4).
+ * The ending `patience`: things happen to the primary of a healthy cluster, one at a time. The group must stay, and
+ * page nobody, while waiting helps (S5), and must move once it does not (S4).
  */
 import type { ServiceState } from "../src/core/model/agents/service-change.js";
 import type { GroupState } from "../src/core/model/state.js";
@@ -15,8 +15,8 @@ import type { Fault } from "./faults/faults.js";
 import { Violation } from "./violation.js";
 import { leads } from "./world.js";
 
-export const NEEDLESS = "S5 NoNeedlessFailover";
-export const OVERDUE = "S4 NoOverdueFailover";
+const NEEDLESS = "S5 NoNeedlessFailover";
+const OVERDUE = "S4 NoOverdueFailover";
 
 const [GROUP = ""] = FIRST_GROUPS;
 /** The promises, written down apart from the code that keeps them. Unit: ms. */

@@ -6,8 +6,8 @@
  * - A witness *knows* of an outage while the site's agents report to it, or while it has a leader and a majority's
  *   probes of the site fail. After 15 s of the first, or 25 s of either, it says "not served". After 35 s in which it
  *   could send, somebody has paged. A planned move or a first start adds 30 s, a restart that an agent reports 90 s,
- *   and a held database restart 5 minutes. A group that has never started has no outage. Without a leader, a witness does not know of one while another site
- *   serves for a plan that it last saw running.
+ *   and a held database restart 5 minutes. A group that has never started has no outage. Without a leader, a witness
+ *   does not know of one while another site serves for a plan that it last saw running.
  * - The probes get 10 s of those times to reach a verdict. Where probes have been lost before, a silence rightly takes
  *   longer to count, so the times then wait at 10 s for the witnesses' opinions, whose speed S4 checks.
  * - After 15 s of good news about a served client, a witness neither says nor pages "not served", until the client

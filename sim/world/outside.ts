@@ -12,7 +12,10 @@ import type { ProbeResult } from "../../src/core/model/observation.js";
 import type { Plan, StepKey, StepName, StepOutcome } from "../../src/core/model/state.js";
 import type { Fault } from "../../src/core/model/status/readiness.js";
 
-/** `flapping`: alternates between up and refused every `FLAP_MS`. `slow` never answers in time, `sluggish` after `SLUGGISH_MS`. */
+/**
+ * `flapping`: alternates between up and refused every `FLAP_MS`. `slow` never answers in time, and `sluggish` answers
+ * after `SLUGGISH_MS`.
+ */
 export type ServiceState = "up" | "refused" | "silent" | "wrong" | "slow" | "sluggish" | "flapping";
 /** `hangs`: nothing comes back. `asks_again`: exit code 75. */
 export type HookState = "works" | "fails" | "asks_again" | "hangs";

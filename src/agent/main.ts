@@ -43,7 +43,6 @@ import { isUpgrading } from "./host/package-manager.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { RestartWatch } from "./host/systemd/restart-watch.js";
-import { ServiceUnits } from "./host/systemd/service-units.js";
 import { ShutdownDelay } from "./host/systemd/shutdown-delay.js";
 import { hasSystemd } from "./host/systemd/systemctl.js";
 import { type Look, watchProcess } from "./host/watch-process.js";
@@ -53,6 +52,7 @@ import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/
 import { Links } from "./links.js";
 import { ListeningCheck } from "./listening/check.js";
 import { KnownListeners } from "./listening/known-listeners.js";
+import { ServiceUnits } from "./listening/service-units.js";
 import { UnfencedCheck } from "./listening/unfenced.js";
 import { watchMachineIds } from "./machine-ids.js";
 import { loadMembers, saveMembers } from "./members-file.js";

@@ -7,7 +7,6 @@
 import { memoize } from "../core/base/memoize.js";
 import { SILENCE_WAIT_MS } from "../core/model/agents/service-change.js";
 import {
-  answerLimitMs,
   type ClusterConfig,
   type DnsRecordSet,
   type GroupConfig,
@@ -70,13 +69,14 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
   const [probed, probes] = [before, after].map(({ client }) =>
     client === undefined ? "none" : probeText(client),
   );
+  const clientOf = withOneLimit(before.client, after.client);
   const rest = (group: GroupConfig): object => ({
     ...group,
     sites: null,
     client:
       probed === probes
-        ? group.client && withOneLimit(group.client)
-        : before.client && after.client && group.client && { ...withOneLimit(group.client), probe: null },
+        ? group.client && clientOf(group.client)
+        : before.client && after.client && group.client && { ...clientOf(group.client), probe: null },
     failsafe: group.failsafe ?? "standbys",
     ...(group.data && {
       data: {
@@ -109,7 +109,7 @@ function ofSite(site: string, before: GroupSite | undefined, after: GroupSite | 
     if (old === undefined) return [`one more check at ${site}: ${id} (${probeText(next)})`];
     const isProbeChanged = probeText(old) !== probeText(next);
     const rest = (target: TargetConfig): object => ({
-      ...withOneLimit(target),
+      ...withOneLimit(old, next)(target),
       ...(isProbeChanged && { probe: null }),
     });
     const probeChange = isProbeChanged ? [`${probeText(old)} → ${probeText(next)}`] : [];
@@ -125,10 +125,13 @@ function ofSite(site: string, before: GroupSite | undefined, after: GroupSite | 
   ];
 }
 
-/** People know a check's two time limits as one key. */
-function withOneLimit(check: Pick<TargetConfig, "timeoutMs" | "lateMs">): object {
-  const { lateMs: _, ...rest } = check;
-  return { ...rest, timeoutMs: answerLimitMs(check) };
+type Limits = Pick<TargetConfig, "timeoutMs" | "lateMs">;
+
+/** Where `timeout` was added or removed, both of a check's limits change, but people know them as one key. */
+function withOneLimit(before: Limits | undefined, after: Limits | undefined): (check: Limits) => object {
+  if ((before?.lateMs === undefined) === (after?.lateMs === undefined)) return (check) => check;
+  return ({ lateMs, ...rest }) =>
+    lateMs === undefined ? rest : { ...rest, timeoutMs: `${lateMs / 1000} s by default` };
 }
 
 function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet[]): string[] {

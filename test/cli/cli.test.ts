@@ -319,7 +319,7 @@ describe("several addresses", () => {
     assert.match(read.stderr, /trying the next one/);
     const write = await run(["resume", "shop", "--by", "anna", "--json"], { POINTSMAN_ADDRESS: all });
     assert.equal(write.exit, 0, write.stderr);
-    assert.equal(lost.requests.length, 2);
+    assert.equal(lost.requests.length, 3);
     const { session, ...request } = backend.requests.at(-1) as Extract<AdminRequest, { kind: "resume" }>;
     assert.deepEqual(request, { kind: "resume", group: "shop", by: "anna" });
     assert.match(session?.id ?? "", /^[0-9a-f]{32}$/);
@@ -360,8 +360,7 @@ describe("patience", () => {
         ? { kind: "refused", code: "no_leader", message: "not yet", leader: null }
         : accept(request);
     const ended = await run([
-      "resume",
-      "shop",
+      ...["hold", "shop", "--reason", "work"],
       "-a",
       `127.0.0.1:${first.port}`,
       "-a",
@@ -375,7 +374,7 @@ describe("patience", () => {
     assert.ok(lost.requests.length >= 3 && backend.requests.length === 3, `asked ${asked.length} times`);
     const names = new Set(asked.map((request) => JSON.stringify("session" in request && request.session)));
     assert.equal(names.size, 1, [...names].join());
-    await run(["resume", "shop", "-a", address]);
+    await run(["hold", "shop", "--reason", "work", "-a", address]);
     assert.notDeepEqual(
       backend.requests.at(-1),
       backend.requests.at(-2),
@@ -390,7 +389,7 @@ describe("patience", () => {
       if (backend.requests.length % 2 === 0) skipHour();
       return { kind: "refused", code: told.shift() ?? "no_leader", message: "m", leader: null };
     };
-    const args = ["resume", "shop", "-a", address, "--patience", "20m"];
+    const args = ["hold", "shop", "--reason", "work", "-a", address, "--patience", "20m"];
     const unknown = await run(args);
     assert.equal(unknown.exit, 4, unknown.stderr);
     assert.match(unknown.stderr, /\[unknown_outcome\]\n$/);

@@ -377,10 +377,10 @@ describe("the published bound", () => {
 
   test("is the sum of its parts, the slowest required target first", () => {
     const { bound } = group(GOOD);
-    // The db target: eight silences of 5 s, or three refusals, + 0.5 s; one view and two heartbeats; the
+    // The db target: eight silences of 5 s + 5 s, or three refusals + 0.5 s; one view and two heartbeats; the
     // route's timeout.
     assert.deepEqual(bound, {
-      detectMs: 40_500,
+      detectMs: 45_000,
       detectKilledMs: 15_500,
       agreeMs: 1400,
       electMs: 4000,
@@ -389,8 +389,8 @@ describe("the published bound", () => {
       openMs: 0,
       routeMs: 5000,
       cacheMs: 10_000,
-      totalMs: 46_900,
-      totalWithElectionMs: 50_900,
+      totalMs: 51_400,
+      totalWithElectionMs: 55_400,
     });
   });
 
@@ -413,7 +413,7 @@ describe("the published bound", () => {
     );
     assert.deepEqual(
       [bound.detectMs, bound.detectKilledMs, bound.fenceMs, bound.promoteMs],
-      [8500, 3500, 7000, 3000],
+      [13_000, 3500, 7000, 3000],
     );
   });
 

@@ -1,12 +1,13 @@
 /** A group's `client` key, wherever a configuration is read, compared, guarded or tried. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandsOfCluster } from "../../src/config/commands.js";
 import { parseConfig } from "../../src/config/config.js";
 import { differencesOf } from "../../src/config/difference.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { usesIn } from "../../src/io/allow/uses.js";
+import { logVersionFor } from "./fixture.js";
 
 function parse(client?: string) {
   const text = `
@@ -36,7 +37,7 @@ test("it has timings of its own, and waits until every member can read it", () =
   const config = built("{ tcp: shop.test:80 }");
   const { intervalMs, timeoutMs } = config.groups[0]?.client ?? {};
   assert.deepEqual([intervalMs, timeoutMs], [1000, 3000]);
-  assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash: "" }), 11);
+  assert.equal(logVersionFor(config), 11);
 });
 
 test("mistakes are named", () => {
@@ -66,7 +67,7 @@ test("a change is described in the file's terms", () => {
   assert.equal(said(undefined, "{ tcp: a.test:80 }"), "client check none → tcp a.test:80");
   assert.equal(said("{ tcp: a.test:80 }"), "client check tcp a.test:80 → none");
   assert.equal(
-    said("{ tcp: a.test:80 }", "{ tcp: b.test:80, timeout: 5s }"),
-    "client check tcp a.test:80 → tcp b.test:80; client timeout 3 s → 5 s",
+    said("{ tcp: a.test:80 }", "{ tcp: b.test:80, timeout: 2s }"),
+    "client check tcp a.test:80 → tcp b.test:80; client timeout 5 s by default → 2 s",
   );
 });

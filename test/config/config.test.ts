@@ -41,6 +41,7 @@ describe("a right document", () => {
       probe: { kind: "exec", command: ["/bin/check", "10.1.0.10"], expectExit: 0 },
       intervalMs: 5000,
       timeoutMs: 500,
+      lateMs: 5000,
       fall: 3,
       rise: 2,
       falseAlarm: 1e-6,

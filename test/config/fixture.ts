@@ -1,9 +1,12 @@
 /**
  * A small document that is right, and ways to break it: each test of the configuration changes one thing.
  */
+
 import assert from "node:assert/strict";
 import { type ConfigWarning, parseConfig } from "../../src/config/config.js";
-import type { ClusterConfig, TargetConfig } from "../../src/core/model/config.js";
+import { asRead050 } from "../../src/config/inherit.js";
+import type { ClusterConfig, ClusterConfig, TargetConfig } from "../../src/core/model/config.js";
+import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import type { Advice } from "../../src/schema/advice-codes.js";
 import type { ConfigProblem } from "../../src/schema/problem.js";
 
@@ -97,3 +100,8 @@ export function refuse(text: string): readonly ConfigProblem[] {
 /** The good document, followed by `count` unknown keys. */
 export const withStrayKeys = (count: number): string =>
   GOOD + Array.from({ length: count }, (_, i) => `k${i}: 1\n`).join("");
+
+/** The log version that a configuration waits for. Defaults that an older log cannot hold are left out for it. */
+export function logVersionFor(config: ClusterConfig): number {
+  return THIS_RELEASE.versionOf({ kind: "configure", config: asRead050(config), hash: "" });
+}

@@ -1,10 +1,11 @@
 /** The section `notify`: its defaults, and what is said of each mistake. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfig } from "../../src/config/config.js";
 import { checkSecretFiles } from "../../src/config/secret-check.js";
-import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { NOTIFY_EVENTS, wantsAlarm } from "../../src/core/model/notify.js";
+import { logVersionFor } from "./fixture.js";
 
 const REST = `
 cluster: prod
@@ -48,7 +49,7 @@ test("a receiver gets the alarm without listing it, so that an older release can
   ] as const;
   for (const [text, isAlarmed, isNew] of cases) {
     const { config, ...receiver } = accepted(text);
-    const version = THIS_RELEASE.versionOf({ kind: "configure", config, hash: "" });
+    const version = logVersionFor(config);
     assert.deepEqual([wantsAlarm(receiver), version >= 10], [isAlarmed, isNew], text);
   }
 });

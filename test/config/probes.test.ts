@@ -1,12 +1,12 @@
 /** Checks as they are written: what each kind becomes, and what is refused. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differencesOf } from "../../src/config/difference.js";
 import { configError } from "../../src/core/model/log/config-shape.js";
-import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
 import { atNewAddress } from "../../src/witness/steps/address-probe.js";
-import { accept, changed, GOOD, refuse, targetOf, withCheck } from "./fixture.js";
+import { accept, changed, GOOD, logVersionFor, refuse, targetOf, withCheck } from "./fixture.js";
 
 const TLS = { verify: true, caFile: null, serverName: null };
 const PROMETHEUS = 'url: "http://p:9090", query: up';
@@ -28,9 +28,9 @@ for (const [check, fields] of NEW)
   test(`${check} is read, and waits for witnesses that know it`, () => {
     const { probe } = targetOf(check);
     assert.deepEqual({ ...probe, ...fields }, probe);
-    const { config, hash } = accept(withCheck(check));
+    const { config } = accept(withCheck(check));
     assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
-    assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 5);
+    assert.equal(logVersionFor(config), 5);
   });
 
 test("a plain tcp check is the same in its long form, so older releases can read it", () => {
@@ -110,7 +110,7 @@ test("confirm comes from the target, else from `probes`, else is absent, and nee
   assert.deepEqual([...new Set(confirmsOf(shared))], [300]);
   const own = shared.replace("exec: [/bin/check, 10.1.0.10]", "exec: [/bin/check, 10.1.0.10], confirm: 0s");
   assert.deepEqual([...new Set(confirmsOf(own))].sort(), [0, 300]);
-  assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config: accept(shared).config, hash: "" }), 7);
+  assert.equal(logVersionFor(accept(shared).config), 7);
 });
 
 test("any, all and atLeast are one kind of check, whose parts are validated as single checks are", () => {
@@ -118,7 +118,7 @@ test("any, all and atLeast are one kind of check, whose parts are validated as s
   const needed = [`any: ${parts}`, `all: ${parts}`, `atLeast: 2, of: ${parts}`].map((check) => {
     const { config, hash, warnings } = accept(withCheck(check));
     assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
-    assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 7);
+    assert.equal(logVersionFor(config), 7);
     assert.deepEqual(warnings.find(({ code }) => code === "tls_unverified")?.path.slice(-3), [
       1,
       "grpc",
@@ -142,7 +142,7 @@ test("a heartbeat has its own period and no confirm, and needs log version 8, as
   assert.deepEqual([weight, required], [20, false]);
   for (const { config, hash } of [accept(heartbeat), accept(withCheck("tcp: h:1, weight: 20"))]) {
     assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
-    assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 8);
+    assert.equal(logVersionFor(config), 8);
   }
 });
 

@@ -1,19 +1,18 @@
 /**
  * `priority` and `concurrency`: from the document to the servers that a group occupies, and into the log.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupConfig } from "../../src/core/model/config.js";
-import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { serverLimitsOf } from "../../src/core/model/route.js";
-import { accept, changed, GOOD, refuse } from "./fixture.js";
+import { accept, changed, GOOD, logVersionFor, refuse } from "./fixture.js";
 
 const groupOf = (text: string): GroupConfig => accept(text).config.groups[0] as GroupConfig;
 const withRoutes = (...routes: string[]): string => GOOD + routes.map((one) => `      - ${one}\n`).join("");
 const limitsOf = (text: string): Record<string, number> =>
   Object.fromEntries(serverLimitsOf(groupOf(text)).map(({ server, limit }) => [server, limit]));
-const versionOf = (text: string): number =>
-  THIS_RELEASE.versionOf({ kind: "configure", config: accept(`${text}tls: off\n`).config, hash: "" });
+const versionOf = (text: string): number => logVersionFor(accept(`${text}tls: off\n`).config);
 
 test("a document without the keys stays readable for older releases, and one with them waits", () => {
   assert.equal(versionOf(GOOD), 0);

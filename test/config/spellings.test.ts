@@ -1,6 +1,7 @@
 /**
  * What people type and their tools save: accepted if it has one meaning, else refused once, with the cause.
  */
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, test } from "node:test";
@@ -8,9 +9,8 @@ import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
-import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
-import { accept, changed, GOOD, refuse, withOneFence } from "./fixture.js";
+import { accept, changed, GOOD, logVersionFor, refuse, withOneFence } from "./fixture.js";
 
 const NBSP = "\u00a0";
 const URL_A = '"http://10.1.0.10/health"';
@@ -237,10 +237,7 @@ test("a secret that is given as the file, as a key or as any value is not shown"
 });
 
 test("wildcards, and types that only some sites have, wait for log version 5", () => {
-  const needs = (text: string): number =>
-    THIS_RELEASE.versionOf({ kind: "configure", config: accept(`${text}tls: off\n`).config } as Parameters<
-      typeof THIS_RELEASE.versionOf
-    >[0]);
+  const needs = (text: string): number => logVersionFor(accept(`${text}tls: off\n`).config);
   const noIpv6 = changed([', AAAA: "2001:db8::11"', ""]);
   const fixed = changed(["records: { ns1", 'records: { "*.gtm.example.com": { A: 10.1.0.5 }, ns1']);
   assert.deepEqual([GOOD, withName('"*.apps.example.com"'), noIpv6, fixed].map(needs), [0, 5, 5, 5]);

@@ -7,7 +7,7 @@ const MANAGERS =
 
 /** Each holds a lock while it works, whereas some of them also run while they are idle. */
 export function isUpgrading(): boolean {
-  const holders = textOf("/proc/locks").matchAll(/ WRITE (\d+) /g);
+  const holders = textOf("/proc/locks").matchAll(/WRITE\s+(\d+)/g);
   return [...new Set([...holders].map(([, pid]) => pid))].some((pid) =>
     MANAGERS.test(textOf(`/proc/${pid}/comm`).trim()),
   );

@@ -106,7 +106,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, needs: Needs, ...e
     "the end of a process waits for the next regular report",
     "S4 EndIsReported",
     "process_ends",
-    agent("watches", "return this.trouble !== before;", "return false;"),
+    agent("watches", "return this.trouble !== trouble ||", "return"),
   ],
 ];
 

@@ -48,7 +48,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     what: "the texts of all answers are kept, one after the other",
     from: OWN,
     breaks: "S8 Bounds",
-    edits: [health("target-watch", "this.#lastText = result.text;", "this.#lastText += result.text;")],
+    edits: [health("target-watch", "this.lastText = result.text;", "this.lastText += result.text;")],
   },
   {
     id: "H5",

@@ -48,7 +48,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
   [
     "the others go on when one group is rolled back",
     AS_ONE,
-    plan("together", "undone !== undefined && (isPlanned(plan) || isUntouched(own))", "false"),
+    plan("together", "undone !== undefined && (isPlanned(plan) || isUntouched(own) || isRegained)", "false"),
   ],
   [
     "a group gets the new site although the one that it comes after has failed",

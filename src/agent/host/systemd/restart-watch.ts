@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ServiceChange } from "../../../core/model/agents/service-change.js";
 import { isUpgrading } from "../package-manager.js";
 import { tryTool } from "../tools.js";
-import type { ServiceUnits } from "./service-units.js";
 import { readUnit } from "./systemctl.js";
 import {
   CHANGE_PROPERTIES,
@@ -20,8 +19,15 @@ const PROMPTS_MS = 3500;
 /** Interval between readings of which units run. It starts no program while the sockets stay the same. Unit: ms. */
 const REFRESH_MS = 5000;
 
+/** See listening/service-units.ts. */
+interface Units {
+  refresh(): Promise<void>;
+  behindChecks(group: string): readonly string[];
+  others(group: string): readonly string[];
+}
+
 interface Options {
-  readonly units: Pick<ServiceUnits, "refresh" | "behindChecks" | "others">;
+  readonly units: Units;
   /** The groups that this host serves now. */
   readonly served: () => readonly string[];
   readonly onChange: (group: string, change: ServiceChange | null) => void;

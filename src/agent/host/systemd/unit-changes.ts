@@ -25,8 +25,8 @@ export class UnitChanges {
   readonly #histories = new Map<string, { readonly watch: UnitWatch; readonly seenMs: number }>();
 
   /**
-   * `isBehindCheck`: the unit listens on a checked port. Any other daemon may be what that one depends on, as PHP-FPM is
-   * for nginx. That is a guess, so only a restart or stop that came with the failure counts, and never a crash.
+   * `isBehindCheck`: the unit listens on a checked port. Any other daemon may be what that one depends on, as PHP-FPM
+   * is for nginx. That is a guess, so only a restart or stop that came with the failure counts, and never a crash.
    */
   of(name: string, unit: ChangingUnit, isBehindCheck: boolean, moment: Moment): ServiceChange | undefined {
     const state = this.#stateOf(name, unit, moment);

@@ -3,8 +3,8 @@
  *
  * Detection + one commit + hooks + route step. A killed service is definite evidence: interval x fall + timeout. A dead
  * host is silence, and takes as many probes as `falseAlarm` demands of a clean link; on a link that loses packets,
- * more. The bound says nothing of a restart that is waited for, or of a step that is retried. It holds when all groups move at once, also
- * for the last of them.
+ * more. The bound says nothing of a restart that is waited for, or of a step that is retried. It holds when all
+ * groups move at once, also for the last of them.
  *
  * Where agents hold the ticket as a lease, fencing takes at most the lease's lifetime; the site's confirmation that
  * it has released the lease, which it sends when reachable, cuts this to a round trip.

@@ -1,8 +1,8 @@
 /** Remembers which units serve each group, since a unit that has stopped no longer shows that. */
 import { readdir } from "node:fs/promises";
-import type { GroupPorts } from "../../../config/endpoints.js";
-import { databasePorts, type GroupResources } from "../../../config/host-config.js";
-import type { KnownListeners } from "../../listening/known-listeners.js";
+import type { GroupPorts } from "../../config/endpoints.js";
+import { databasePorts, type GroupResources } from "../../config/host-config.js";
+import type { KnownListeners } from "./known-listeners.js";
 
 /** Has a link for each started unit. */
 const STARTED = { folder: "/run/systemd/units", prefix: "invocation:" } as const;
