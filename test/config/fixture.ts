@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { type ConfigWarning, parseConfig } from "../../src/config/config.js";
 import { asRead050 } from "../../src/config/inherit.js";
-import type { ClusterConfig, ClusterConfig, TargetConfig } from "../../src/core/model/config.js";
+import type { ClusterConfig, TargetConfig } from "../../src/core/model/config.js";
 import { THIS_RELEASE } from "../../src/core/model/log/log-version.js";
 import type { Advice } from "../../src/schema/advice-codes.js";
 import type { ConfigProblem } from "../../src/schema/problem.js";

@@ -116,7 +116,7 @@ test("confirm comes from the target, else from `probes`, else is absent, and nee
 test("any, all and atLeast are one kind of check, whose parts are validated as single checks are", () => {
   const parts = "[{ tcp: h:1 }, { grpc: { address: h:2, tls: { verify: false } } }, { tcp: h:3 }]";
   const needed = [`any: ${parts}`, `all: ${parts}`, `atLeast: 2, of: ${parts}`].map((check) => {
-    const { config, hash, warnings } = accept(withCheck(check));
+    const { config, warnings } = accept(withCheck(check));
     assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
     assert.equal(logVersionFor(config), 7);
     assert.deepEqual(warnings.find(({ code }) => code === "tls_unverified")?.path.slice(-3), [
@@ -140,7 +140,7 @@ test("a heartbeat has its own period and no confirm, and needs log version 8, as
   );
   const { weight, required } = targetOf("tcp: h:1, weight: 20");
   assert.deepEqual([weight, required], [20, false]);
-  for (const { config, hash } of [accept(heartbeat), accept(withCheck("tcp: h:1, weight: 20"))]) {
+  for (const { config } of [accept(heartbeat), accept(withCheck("tcp: h:1, weight: 20"))]) {
     assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
     assert.equal(logVersionFor(config), 8);
   }

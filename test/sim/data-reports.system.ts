@@ -40,7 +40,7 @@ scenario("a few transactions are reported once to all who heard the claim, whoev
   const received: string[] = [];
   scene.at("b").ailments.add("stalled");
   scene.until("commits wait", () => scene.at("a").log.length >= scene.at("b").log.length + 2);
-  scene.at("a").kill();
+  scene.at("a").crash();
   scene.at("b").ailments.clear();
   const hear = scene.deaf("a-1");
   scene.writesAt("b");

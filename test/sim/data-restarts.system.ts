@@ -52,11 +52,12 @@ scenario("a restart raises no alarm, even if the resume overtakes the start", (s
   assert.deepEqual(restartsOf(scene), [], "the operator has started it");
 });
 
-scenario("a server that is still down when the hold ends is replaced", (seed) => {
+scenario("a server that is still down when the hold ends is started again", (seed) => {
   const scene = stopped(seed);
   staysQuiet(scene, 5000);
   scene.resume();
-  scene.writesAt("b");
+  scene.writesAt("a");
+  assert.equal(scene.group()?.lastEpoch, 1);
 });
 
 scenario("damage, a lost host or unserved clients are no restart", (seed) => {

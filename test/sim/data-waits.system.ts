@@ -14,7 +14,7 @@ scenario("strict: a lost standby stops the commits, and may still take over", (s
   const scene = strict(seed);
   scene.at("b").ailments.add("broken");
   scene.until("people are told", () => /data\.strict/.test(scene.group()?.notServed?.text ?? ""));
-  scene.at("a").kill();
+  scene.at("a").crash();
   scene.settlesAt("b");
   scene.until("the outage ends", () => scene.group()?.notServed === undefined);
 });
@@ -67,7 +67,7 @@ scenario("many waiting commits are set aside without a person, also at a third s
   scene.at("a").writers = WRITERS_MAX;
   scene.at("b").ailments.add("stalled");
   scene.world.run(1000);
-  scene.at("a").kill();
+  scene.at("a").crash();
   scene.settlesAt("b");
   for (const site of ["a", "c"]) assert.ok((scene.at(site).diverged?.transactions ?? 0) > DISCARD_MAX);
   assert.equal(scene.group()?.source?.covers, undefined);

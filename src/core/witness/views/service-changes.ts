@@ -41,11 +41,13 @@ export class ServiceChanges {
     if (last?.report.incarnation === report.incarnation && report.seq <= last.report.seq) return;
     if (state.config === null || !listedAgents(state.config).has(report.agent)) return;
     const changes = last?.changes ?? new Map<string, Reported>();
-    for (const { group, service, trouble } of report.groups) {
+    for (const { group, service, trouble, data } of report.groups) {
       const known = changes.get(group);
       const sinceMs =
         known?.state === service?.state && known?.lastMs === last?.atMs ? known?.sinceMs : undefined;
-      if (service !== undefined)
+      // No restart repairs a disk.
+      if (data?.unwritable?.isStorage) changes.delete(group);
+      else if (service !== undefined)
         changes.set(group, { ...service, sinceMs: sinceMs ?? monoMs, lastMs: monoMs });
       else if (trouble !== null) changes.delete(group);
     }

@@ -27,7 +27,8 @@ export async function protectAddress(lab: Lab, options: string): Promise<readonl
       if (prompt !== "> ") return prompt.includes("[y/N]") ? "y" : undefined;
       const question = terminal.output.split("\n").at(-2) ?? "";
       if (question.startsWith("Password")) return a.read("/etc/pointsman/shop.secret").trim();
-      return /^Run them now\?|\[no\]/.test(question) ? "yes" : "";
+      if (question.includes("(systemd units)")) return /--units (\S+)/.exec(options)?.[1];
+      return question.startsWith("Run them now?") ? "yes" : "";
     });
     return terminal;
   };
