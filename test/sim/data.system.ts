@@ -10,7 +10,11 @@ for (const loss of ["none", LOSS] as const)
   scenario(`loss ${loss}: a killed primary is replaced, rejoins, and takes over again`, (seed) => {
     const scene = new DataScene(seed, loss).settlesAt("a");
     assert.equal(scene.at("a").stops + scene.at("b").stops, 0, "going live restarted a database");
-    scene.at("a").kill();
+    // A killed database that can lose writes is first restarted in place.
+    if (loss !== "none") scene.jobs("a").faults.set("promote", "fails");
+    scene.at("a").crash();
+    scene.movesTo("b");
+    scene.jobs("a").faults.clear();
     scene.settlesAt("b");
     scene.switchover("a");
     scene.settlesAt("a");
@@ -67,8 +71,9 @@ scenario("C2: no site is rebuilt from one that merely holds the ticket", (seed) 
   scene.jobs("b").faults.set("promote", "unseen");
   scene.at("b").ailments.add("stalled");
   scene.world.run(200);
-  scene.at("a").kill();
+  scene.world.outside.set("shop/a/web", "refused");
   scene.until("the failover fails", () => scene.group()?.failedSites.length === 1);
+  scene.world.outside.set("shop/a/web", "up");
   scene.writesAt("a");
 });
 
@@ -177,6 +182,7 @@ scenario("C5: a reading that waited for a frozen agent does not hide the writes 
   scene.at("b").ailments.add("stalled");
   scene.host("a-1").freeze();
   scene.untilFence();
+  scene.world.outside.set("shop/a/web", "refused");
   scene.host("a-1").thaw();
   scene.until("b is the source", () => scene.group()?.source?.site === "b");
 });
@@ -311,7 +317,7 @@ scenario("a test write that waits for a lost standby does not delay writing with
 scenario("a source whose promote hook fails still syncs a site to fail over to", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
   scene.world.outside.hooks.set("promote", "fails");
-  scene.at("a").kill();
+  scene.at("a").crash();
   scene.until("the failover fails", () => scene.group()?.failedSites.length === 1);
   scene.world.outside.hooks.clear();
   scene.writesAt("a");

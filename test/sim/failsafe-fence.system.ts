@@ -213,6 +213,8 @@ scenario(
     scene.untilFence();
     scene.serves("a");
     scene.host("a-1").tools = "fail";
+    // Otherwise the failover is called off.
+    scene.world.outside.set("shop/a/web", "refused");
     heal();
     finishFence(scene, hear);
   },

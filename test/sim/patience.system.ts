@@ -54,6 +54,15 @@ test("an old site regains the ticket under a new epoch, once in a hold-down", ()
   scene.writesAt("b");
 });
 
+test("the group fails over after all, without a hold, if the old site cannot be promoted again", () => {
+  const scene = impatientScene();
+  returnsDuringFence(scene);
+  scene.until("a is given the ticket back", () => scene.group()?.plan?.kind === "rollback");
+  scene.jobs("a").faults.set("promote", "fails");
+  scene.until("b is primary", () => scene.group()?.routed?.site === "b", 120_000);
+  assert.equal(scene.group()?.mode, "automatic");
+});
+
 test("an old site regains nothing from a person's move, or where a hook may have powered it off", () => {
   const ordered = impatientScene();
   ordered.hold();

@@ -4,9 +4,14 @@ import type { Plan, StepRecord } from "../model/state.js";
 import { needsTicket } from "../model/step.js";
 import { isForcedFailover } from "../model/together.js";
 import { failureOf, isForeignChange } from "./failure.js";
+import { isReturn } from "./regain.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
-export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
+export function giveUp(
+  { group, state, partners = [] }: PlanInput,
+  plan: Plan,
+  record: StepRecord,
+): PlanAction {
   const { step, outcome, attempt } = record;
   const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
   const sentence = /[.?!]$/.test(what) ? what : `${what}.`;
@@ -33,7 +38,7 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     // The newest data could not be taken back, so policy continues from the site that has it.
     if (step === "drain") return failed(null);
     // No other site was promoted: policy fails over, or finishes the job when the site returns.
-    if (plan.from === null && outcome?.code === "target_down") return failed(null);
+    if (plan.from === null && (outcome?.code === "target_down" || isReturn(state, plan))) return failed(null);
     return failed(
       `${how} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );

@@ -16,6 +16,7 @@ import { primaryChecks } from "../model/primary-checks.js";
 import type { Plan, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { isPlanned, sharesOf } from "../model/together.js";
 import { failureOf, isForeignChange } from "./failure.js";
+import { isReturn } from "./regain.js";
 import { attemptsOf } from "./steps.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
@@ -98,8 +99,10 @@ function hasAlternative(input: Input, plan: Plan, step: StepName): boolean {
   const follows = failureOf(input.group, plan, step);
   if (attemptsOf(input.group, step) === Number.POSITIVE_INFINITY) return false;
   // The ticket never left that site, so its loss calls for an ordinary failover (give-up.ts).
-  if (plan.kind === "rollback" && plan.from === null)
-    return input.state.mode !== "hold" && isHostLost(input, plan.to);
+  if (plan.kind === "rollback" && plan.from === null) {
+    const mayLeave = isReturn(input.state, plan) && input.newSite?.hasOtherCandidate() === true;
+    return input.state.mode !== "hold" && (mayLeave || isHostLost(input, plan.to));
+  }
   if (follows === "wait") return false;
   // Until the grant, a shutdown move that ends costs nothing: its old site may go on serving.
   const isLikeFailover = !isPlanned(plan) || (plan.isForShutdown && isGranted(input.state, plan));

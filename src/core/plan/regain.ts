@@ -11,7 +11,7 @@ import { targetKey } from "../model/config.js";
 import { currentStep } from "../model/group.js";
 import { type Move, movesOf } from "../model/move.js";
 import { OLD_SITE_BACK } from "../model/plan-text.js";
-import type { Plan, StepOutcome } from "../model/state.js";
+import type { GroupState, Plan, StepOutcome } from "../model/state.js";
 import type { Mover, PlanInput } from "./types.js";
 
 /** For a fence that has begun. "wait": it must not end just yet. Null: it takes its course. */
@@ -29,18 +29,30 @@ export function regain(input: PlanInput, plan: Plan): StepOutcome | "wait" | nul
   return { kind: "failed", code: OLD_SITE_BACK, message, retriable: false, detail: "" };
 }
 
+/** Whether the plan follows a failover that was called off. Its site has only just failed, so nobody insists on it. */
+export function isReturn(state: GroupState, plan: Plan): boolean {
+  return plan.kind === "rollback" && isUndone(moveBefore(state, plan));
+}
+
+function isUndone(move: Move | undefined): boolean {
+  return move?.kind === "failover" && move.status === "rolled_back" && move.by === "policy";
+}
+
+function moveBefore(state: GroupState, plan: Plan): Move | undefined {
+  return movesOf(state).findLast(({ epoch }) => epoch < plan.epoch);
+}
+
 function mayRegain({ group, state }: Mover, from: SiteId, nowMs: number): boolean {
   const { plan } = state;
   const step = plan === null ? undefined : currentStep(plan)?.step;
-  const isRecent = ({ kind, status, endedAtMs }: Move): boolean =>
-    kind === "failover" && status === "rolled_back" && nowMs - endedAtMs < group.holdDownMs;
+  const isRecent = (move: Move): boolean => isUndone(move) && nowMs - move.endedAtMs < group.holdDownMs;
   return (
     plan?.from === from &&
     (step === "precheck" || step === "fence") &&
     group.fence.kind === "agent" &&
     group.powerOff === undefined &&
     // After a failed switch, the old site may never have served.
-    movesOf(state).findLast(({ epoch }) => epoch < plan.epoch)?.status === "done" &&
+    moveBefore(state, plan)?.status === "done" &&
     !movesOf(state).some(isRecent)
   );
 }

@@ -468,6 +468,8 @@ export class Database {
     if (job.kind === "rejoin") this.#upstream.triedAtMonoMs = monoMs;
     if (outcome.kind !== "done") return;
     if (job.kind === "promote") this.#isPromoted = true;
+    // A `sync` that failed while the server was away says nothing about this primary.
+    if (job.kind === "promote") this.#jobs.forget("sync");
     if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted(job.abandons !== undefined);
     if (job.kind === "sync") this.#synced.onSyncDone(facts);
     if (job.kind === "stop") {
