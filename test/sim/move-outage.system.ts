@@ -61,7 +61,8 @@ for (const [name, play] of Object.entries(CASES))
       const { world, primary, printed, page, moves } = scene;
       await play(scene);
       world.run(10_000);
-      scene.assertTight();
+      // A new leader dates the failure from its own last probe, and the figure is rounded up.
+      scene.assertTight(name.includes("leader") ? 600 : 500);
       const outage = moves().at(-1)?.outage ?? assert.fail();
       assert.equal(outage.ttlMs, hasNames ? TTL_MS : undefined);
 

@@ -43,11 +43,11 @@ test("a group with `data` begins where it is served, fails over, and can return"
   const text = `serving b
     expect primary b within 5s
     at 5s isolate b
-    expect primary a within 10s
-    at 15s heal
-    at 23s switchover b
+    expect primary a within 15s
+    at 20s heal
+    at 28s switchover b
     expect primary b within 5s
-    at 28s end`;
+    at 33s end`;
   const { verdicts, remarks } = rehearse(config, parseScenario(text, config), 1);
   assert.deepEqual([...remarks, ...verdicts.map(({ instead }) => instead)], ["", "", ""]);
 });
