@@ -114,7 +114,7 @@ export class Database {
   onDiscarded: (writes: readonly Write[]) => void = () => undefined;
   onDeadline: () => void = () => undefined;
   /** What the agent can find out about the stopped server. */
-  #stop: Pick<DataFacts, "whyStopped" | "isStartRefused" | "hasCrashed"> = {};
+  #stop: Pick<DataFacts, "whyStopped" | "isStartRefused" | "hasCrashed" | "isRestarting"> = {};
   #untilUptimeMs = Number.POSITIVE_INFINITY;
   readonly #stopMs: number;
   #waiting: Write[] = [];
@@ -336,6 +336,12 @@ export class Database {
     const hasCrashed = this.state !== "stopped" && !isRestarted;
     this.kill();
     this.#stop = { whyStopped: "it has crashed", ...(hasCrashed && { hasCrashed }) };
+  }
+
+  /** The first half of `systemctl restart`; `start` is the second. */
+  beginRestart(): void {
+    this.kill();
+    this.#stop = { isRestarting: true };
   }
 
   kill(): void {

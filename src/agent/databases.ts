@@ -19,8 +19,10 @@ import { passwordCautions } from "../kinds/databases/password.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
 import { WriteWatch } from "./database-writes.js";
+import { isUpgrading } from "./host/package-manager.js";
 import { MANAGED, managedFile } from "./host/systemd/database-units.js";
 import { hasTimeLeft } from "./host/systemd/service-deadline.js";
+import { readUnit, systemctl } from "./host/systemd/systemctl.js";
 
 const READ_EVERY_MS = 200;
 /** A job that keeps ending in the same way is logged once in this time. Unit: ms. */
@@ -130,11 +132,24 @@ export class HostedDatabase {
       const before = this.#jobsEnded;
       const pause = sleep(READ_EVERY_MS);
       const facts = await this.#read();
-      if (before === this.#jobsEnded && !signal.aborted) onRead(facts);
+      const restart = (await this.#isRestarting(facts)) && { isRestarting: true as const };
+      if (before === this.#jobsEnded && !signal.aborted) onRead({ ...facts, ...restart });
       const isManaged = this.#untilMonoMs !== Number.POSITIVE_INFINITY && !this.#hasLeft;
       if (isManaged && facts.following !== undefined && !signal.aborted) this.#guard.prepare();
       await pause;
     }
+  }
+
+  /** systemd is asked only at the primary, because a standby may stay stopped for days. */
+  async #isRestarting({ role, hasCrashed }: DataFacts): Promise<boolean> {
+    if ((role !== "stopped" && role !== "unknown") || hasCrashed) return false;
+    if (isUpgrading()) return true;
+    const unit = this.#config?.unit;
+    const isLeased = Number.isFinite(this.#untilMonoMs) && this.#untilMonoMs > performance.now();
+    if (unit == null || !isLeased) return false;
+    // systemd does not answer while it reloads.
+    const { output, timedOut } = await systemctl(["show", "--property=Job", "--", unit], READ_EVERY_MS);
+    return timedOut || readUnit(output).Job !== "";
   }
 
   /** The database's part of `pointsman leave` at a standby: it stays read-only for good. Rejects with the reason. */

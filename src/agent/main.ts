@@ -39,7 +39,6 @@ import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
 import { addressesFound, followFound, withServices } from "./host/found-addresses.js";
 import { LinuxHost } from "./host/host.js";
-import { isUpgrading } from "./host/package-manager.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { RestartWatch } from "./host/systemd/restart-watch.js";
@@ -448,8 +447,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     void database.watch((facts) => {
       if (facts.role !== role || facts.following !== following) preflight.onDatabaseChanged();
       ({ role, following } = facts);
-      const upgrading = facts.role === "stopped" && isUpgrading() && { isUpgrading: true as const };
-      runtime.post({ kind: "data_read", group, facts: { ...facts, ...upgrading } });
+      runtime.post({ kind: "data_read", group, facts });
     }, ending.signal);
   }
   void followFound(groups, host, found, (now) => runtime.post({ kind: "found", found: now }), ending.signal);

@@ -31,6 +31,15 @@ for (const round of ["crash", "blip", "lost site", "late return"] as const)
 for (const round of ["restart", "late return"] as const)
   test(`groups that move together: ${round}`, () => play(round, { ...LOSSY, groups: 2, together: "chain" }));
 
+test("the agent leaves a database to systemd while that restarts it, but not for ever", () => {
+  const scene = new DataScene(1, LOSS).settlesAt("a");
+  scene.at("a").beginRestart();
+  scene.world.run(50_000);
+  assert.equal(scene.at("a").state, "stopped");
+  scene.writesAt("a");
+  assert.equal(scene.group()?.lastEpoch, 1);
+});
+
 /** Its failover begins as soon as the site is down, and then waits 20 s for the services. */
 function impatientScene(shape: Partial<ClusterShape> = {}): DataScene {
   const longHoldDown = withGroups((group) => ({ ...group, holdDownMs: 60_000 }));

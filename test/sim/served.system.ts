@@ -1,10 +1,12 @@
 /** Outages that the witnesses' own client check misses. sim/checks/served.ts compares their word with a client. */
+
 import assert from "node:assert/strict";
 import { ServedCheck } from "../../sim/checks/served.js";
 import type { ClusterShape } from "../../sim/document.js";
 import { LONG_OUTAGE_MS } from "../../sim/outage-rounds.js";
 import { type Visit, visit } from "../../sim/world/outside-client.js";
 import { epoch, siteId } from "../../src/core/base/ids.js";
+import { RESTART_WAIT_MS } from "../../src/core/model/agents/service-change.js";
 import { DataScene } from "./data-fixture.js";
 import { Scene, scenario } from "./failsafe-fixture.js";
 
@@ -181,7 +183,10 @@ scenario("a database that stays in crash recovery pages", (seed) => {
   const story = new Story(scene);
   for (const id of ["w-b", "w-c"]) scene.world.crash(scene.world.process(id));
   scene.at("a").ailments.add("recovering");
-  story.isPagedSoon("database");
+  // Until then, it counts as a restart.
+  story.isUnknown("database");
+  scene.world.run(RESTART_WAIT_MS - LONG_OUTAGE_MS);
+  story.isPaged("database");
   scene.at("a").ailments.delete("recovering");
   story.recovers();
 });

@@ -45,7 +45,7 @@ type Internal =
   | "whyStopped"
   | "isStartRefused"
   | "hasCrashed"
-  | "isUpgrading"
+  | "isRestarting"
   | "isSilent"
   | "isDurable"
   | "whyAsynchronous";

@@ -649,7 +649,7 @@ export class Database {
       const isSafe = leaseEndMonoMs === null ? facts.following !== undefined : this.#isUpAsPrimary;
       return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
-    const isTheirs = this.#downtime.hasJustStopped(monoMs) || this.#downtime.mayBeUpgraded(facts, monoMs);
+    const isTheirs = this.#downtime.hasJustStopped(monoMs) || this.#downtime.mayBeRestarted(facts, monoMs);
     if (this.#downtime.isStoppedByOthers && (isTheirs || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.#mayResume) return this.#wantedToResume(monoMs);

@@ -5,7 +5,7 @@ import { type DataFacts, mayBeWritable } from "../../model/database/data.js";
 import { TIMEOUT_MS } from "./upstream.js";
 
 /** Short enough that the agent can still start the server before the witnesses stop waiting for it. Unit: ms. */
-const UPGRADE_MS = 60_000;
+const RESTART_MS = 60_000;
 
 export class Downtime {
   /** When the server was first found not running; null: it runs. `isByOthers`: no job stopped it. */
@@ -24,10 +24,10 @@ export class Downtime {
     return this.#stopped !== null && monoMs - this.#stopped.atMonoMs < TIMEOUT_MS;
   }
 
-  /** A package stops its server, replaces the programs, and starts it. A start in between would run a mix of both. */
-  mayBeUpgraded({ isUpgrading, whyStopped }: DataFacts, monoMs: number): boolean {
+  /** The agent's own start would cancel systemd's, or run a mix of a package's old and new programs. */
+  mayBeRestarted({ isRestarting, whyStopped }: DataFacts, monoMs: number): boolean {
     const stoppedMs = monoMs - (this.#stopped?.atMonoMs ?? Number.NEGATIVE_INFINITY);
-    return isUpgrading === true && whyStopped === undefined && stoppedMs < UPGRADE_MS;
+    return isRestarting === true && whyStopped === undefined && stoppedMs < RESTART_MS;
   }
 
   /** A server starts read-only, so one that does not answer yet is not taken for the primary. */

@@ -80,8 +80,8 @@ export interface DataFacts {
   readonly isStartRefused?: true;
   /** The server that last answered has died without a shutdown, and nothing but the agent will start it again. */
   readonly hasCrashed?: true;
-  /** Role `stopped`: the host's package manager is at work, and may be about to start the server. */
-  readonly isUpgrading?: true;
+  /** The server does not answer, and systemd or the package manager is at work, and may be about to start it. */
+  readonly isRestarting?: true;
   /** Role `unknown`: since the last reading it has answered nothing, not even a new connection with an error. */
   readonly isSilent?: true;
   /** The database answers, and its driver has work for an `upkeep` job. */
@@ -132,7 +132,7 @@ type ReportedFacts = Omit<
   | "whyStopped"
   | "isStartRefused"
   | "hasCrashed"
-  | "isUpgrading"
+  | "isRestarting"
   | "isSilent"
 >;
 
@@ -142,7 +142,7 @@ export function reportedFacts(facts: DataFacts): ReportedFacts {
     whyStopped: _why,
     isStartRefused: _refused,
     hasCrashed: _crashed,
-    isUpgrading: _upgrading,
+    isRestarting: _restarting,
     isSilent: _silent,
     recovery: _recovery,
     ...reported
