@@ -1,5 +1,5 @@
 /** Family PA: when a group waits for its primary, and when it stops waiting. */
-import { type Edit, health, type Mutant, model, plan, policy, witness } from "../mutant.js";
+import { agent, type Edit, health, type Mutant, model, plan, policy, witness } from "../mutant.js";
 
 const NEEDLESS = "S5 NoNeedlessFailover";
 const OVERDUE = "S4 NoOverdueFailover";
@@ -110,5 +110,12 @@ export const PATIENCE: readonly Mutant[] = [
     NEEDLESS,
     "writes: late return",
     plan("regain", "return isEarly &&", "return false &&"),
+  ),
+  bug(
+    "PA16",
+    "the agent starts a database that systemd is restarting",
+    NEEDLESS,
+    "leaves a database to systemd",
+    agent("database/downtime", "return isRestarting === true", "return false"),
   ),
 ];
