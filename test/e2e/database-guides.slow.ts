@@ -186,12 +186,16 @@ for (const [name, product] of Object.entries({ Redis: REDIS, MariaDB: MARIADB, M
           for (const site of HOSTS)
             assert.match(await on.systemd(site).run(CHECK), /^database of shop.* ok$/m);
         });
-        await act(t, "the server is killed, and rejoins", async () => {
-          // A server that systemd restarts at once may simply resume.
-          await on
-            .systemd("a")
-            .addUnits({ [`${product.unit}.service.d/once.conf`]: "[Service]\nRestart=no" });
-          await on.systemd("a").run(KILL.replace("postgresql@15-main", product.unit));
+        await act(t, "the server is killed, fails to start, and rejoins once it can", async () => {
+          // A failover could lose writes, so it comes only if neither systemd nor the agent can restart the server.
+          const a = on.systemd("a");
+          await a.addUnits({
+            [`${product.unit}.service.d/once.conf`]:
+              "[Service]\nRestart=no\nExecStartPre=+test ! -e /run/broken",
+          });
+          await a.run(`touch /run/broken; ${KILL.replace("postgresql@15-main", product.unit)}`);
+          await on.report("the failover begins", ({ group }) => group.plan?.kind === "failover");
+          await a.run("rm /run/broken; systemctl reset-failed");
           await settled(product, on, "b", 2);
         });
         await act(t, "the group moves back", async () => {

@@ -248,25 +248,27 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
 });
 
 scene(
-  "a crash skips `confirm` only if systemd will not restart the server",
-  { data: DATA.replace("none", "none, confirmCrash: false"), database: DATABASE },
+  "a crash fails over only if systemd will not restart the server",
+  { data: DATA, database: DATABASE },
   async (operator, t) => {
     const [a, b] = [operator.on.systemd("a"), operator.on.systemd("b")];
     const crashes = async (): Promise<number> =>
-      (await operator.type("pointsman history shop")).match(/its database has crashed/g)?.length ?? 0;
+      (await operator.type("pointsman history shop")).match(/the database has crashed/g)?.length ?? 0;
     await act(t, "Debian's unit leaves a dead postmaster alone", async () => {
       await a.run(KILL.replace("--signal", "--kill-who main --signal"));
       await operator.settled("b");
       assert.notEqual(await crashes(), 0);
     });
-    await act(t, "a unit with Restart= does not", async () => {
-      const before = await crashes();
+    await act(t, "a unit with Restart= does not, so the server is restarted in place", async () => {
+      const lastEpoch = async () => (await operator.on.ready()).group.lastEpoch;
+      const [before, epoch] = [await crashes(), await lastEpoch()];
       await b.addUnits({
         "postgresql@.service.d/restart.conf": "[Service]\nRestart=on-failure\nRestartSec=1h",
       });
       await b.run(KILL);
-      await operator.settled("a");
+      await operator.settled("b");
       assert.equal(await crashes(), before);
+      assert.equal(await lastEpoch(), epoch);
     });
   },
 );

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { always, until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
@@ -359,6 +360,8 @@ scene("a shutdown moves the services first if it can, and always ends", LEASE_MS
 
 scene("a cold standby takes over", LEASE_MS.usual, async (sites) => {
   await sites.moves("the primary's service dies", (host) => host.run("systemctl kill -s KILL web"));
+  // A unit that fails its check within 10 s of its start counts as restarting, and is waited for.
+  await sleep(11_000);
   await sites.moves("the primary's service hangs", (host) => host.run("systemctl kill -s STOP web"));
 });
 

@@ -13,6 +13,9 @@ import { seeds } from "./seeds.js";
 
 const SEEDS = seeds(6);
 
+/** As with `timeout: 500ms`. By default, the first probe of a silence waits `lateMs`. */
+const { lateMs: LATE_MS = 0, ...STATED } = PROFILES.wan.probe;
+
 /** Site a serves, and has one target. */
 function settled(
   seed: number,
@@ -24,9 +27,7 @@ function settled(
     ...group,
     sites: group.sites.map((at) => ({
       ...at,
-      targets: at.targets
-        .slice(0, 1)
-        .map((one) => ({ ...one, ...PROFILES.wan.probe, confirmMs: 300, ...change })),
+      targets: at.targets.slice(0, 1).map((one) => ({ ...one, ...STATED, confirmMs: 300, ...change })),
     })),
   }));
   const config = { ...plain, groups, timings: PROFILES.wan.timings };
@@ -63,6 +64,13 @@ test("a silent service is left 2.5 s after the first unanswered probe", () => {
   for (const seed of SEEDS) {
     const ms = silentFor(settled(seed).world);
     assert.ok(ms >= 2400 && ms <= 3900, `seed ${seed}: ${ms} ms`);
+  }
+});
+
+test("without a `timeout`, only the wait for the first answer comes on top", () => {
+  for (const seed of SEEDS) {
+    const ms = silentFor(settled(seed, { lateMs: LATE_MS }).world);
+    assert.ok(ms >= LATE_MS && ms <= 3900 + LATE_MS - STATED.timeoutMs, `seed ${seed}: ${ms} ms`);
   }
 });
 

@@ -6,7 +6,7 @@ import { PLACE, PLACES } from "../tickets/deployment.js";
 import { HOSTS, type HostName } from "../tickets/network.js";
 import type { Unit } from "../tickets/unit.js";
 import { Barrier } from "./barrier.js";
-import { boot, cutOff, powerOff, setHook } from "./faults.js";
+import { boot, cutOff, killForGood, powerOff, preventStart, setHook } from "./faults.js";
 import type { Act } from "./play.js";
 import { type DataScene, dataAt } from "./scene.js";
 
@@ -20,6 +20,12 @@ export const switchover: Act = async (scene, { standby }) => {
 export const databaseKilled: Act = async ({ servers, writers }, { primary, standby }) => {
   servers[primary].kill();
   await writers.served(standby);
+};
+
+/** Unlike `databaseKilled`, this also moves a group that can lose writes. */
+export const databaseKilledForGood: Act = async (scene, { primary, standby }) => {
+  await killForGood(scene, primary);
+  await scene.writers.served(standby);
 };
 
 /** The fault lasts until the standby has served for a while, in which a second writable database would show. */
@@ -90,10 +96,13 @@ export function killedIn(
       victim === "leader" ? on.witness(leader) : on.agent(victim === "old-agent" ? primary : standby);
     const { lastEpoch } = (await scene.report()).group;
     const barrier = new Barrier(on.host(leader), new RegExp(`"step_begun".*: ${step} begun`));
+    // Otherwise a group that can lose writes would restart its database in place.
+    const repair = isPlanned || scene.setup.lossBytes === null ? null : preventStart(scene, primary);
     // The barrier or the kill may take the answer with it.
     if (isPlanned) scene.beginMove(standby).catch(() => {});
     else servers[primary].kill();
     await barrier.reached();
+    repair?.();
     await crashAt(barrier, unit);
     await scene.see(
       "the switch ends",

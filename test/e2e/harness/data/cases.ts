@@ -74,7 +74,7 @@ function unclear(role: "primary" | "standby"): Act {
 }
 
 const EITHER_MODE: Record<string, Act> = {
-  "database-killed": acts.databaseKilled,
+  "database-killed": acts.databaseKilledForGood,
   switchover: acts.switchover,
   "site-cut-off": acts.siteCutOff,
   "site-cut-off-with-clients": acts.cutOffWithClients,
@@ -231,7 +231,7 @@ function randomCase(kind: Kind, random: RandomState, round: number): Case {
       await sleep(forMs);
       on.agent(roles[role]).signal("SIGCONT");
     },
-    "database-killed": acts.databaseKilled,
+    "database-killed": acts.databaseKilledForGood,
     "agent-dead": acts.agentDead,
   };
   const cuts: Record<string, Act> = {

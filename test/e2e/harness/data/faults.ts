@@ -60,6 +60,40 @@ export async function stopDatabase({ on, servers }: DataScene, site: HostName): 
   await until(`the database at ${site} ends`, () => !pids.some((pid) => existsSync(`/proc/${pid}`)));
 }
 
+/**
+ * Makes every start of that site's database fail, and returns the repair. Only root may then listen on a port below
+ * 10000, which stops each kind of server, and Patroni too, without a change to its files.
+ */
+export function preventStart({ on }: DataScene, site: HostName): () => void {
+  const allowFrom = (port: number): void => {
+    const script = `echo ${port} > /proc/sys/net/ipv4/ip_unprivileged_port_start`;
+    on.network.lab.run(PLACE[site], "sh", ["-c", script]);
+  };
+  allowFrom(10_000);
+  return () => allowFrom(1024);
+}
+
+/** Looks often, because the old primary has to start again for its rejoin. */
+export function failoverBegun(scene: DataScene, from: HostName): Promise<unknown> {
+  return scene.see(
+    `the group leaves ${from}`,
+    ({ group: { plan, ticket } }) => plan?.status === "running" || ticket.site !== from,
+    "c",
+    20,
+  );
+}
+
+/**
+ * Kills the primary's database at once, so that the group fails over. If that can lose writes, the agent first tries to
+ * restart the server, so it cannot start until the failover has begun.
+ */
+export async function killForGood(scene: DataScene, site: HostName): Promise<void> {
+  if (scene.setup.lossBytes === null) return scene.servers[site].kill();
+  const repair = preventStart(scene, site);
+  scene.servers[site].kill();
+  await failoverBegun(scene, site).finally(repair);
+}
+
 /** The database starts first, and runs for `aheadMs` without its agent. */
 export async function boot(scene: DataScene, site: HostName, aheadMs = 0): Promise<void> {
   await scene.servers[site].start();

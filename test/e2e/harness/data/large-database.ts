@@ -10,7 +10,7 @@ import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import { clockMs } from "../tickets/watched.js";
 import { type Case, on as casesOn } from "./cases.js";
-import { cutOff, throttleReplication } from "./faults.js";
+import { cutOff, killForGood, throttleReplication } from "./faults.js";
 import { outageMs } from "./judge.js";
 import type { Server } from "./kind.js";
 import { assertServesAll } from "./rows.js";
@@ -119,9 +119,9 @@ async function phases(scene: DataScene, workload: Workload): Promise<Record<stri
   const log = (): string => readFileSync(on.agent("b").log, "utf8");
   const { length } = log();
   const isCut = faultOf(scene) === "site cut off";
-  const failover = await timed(scene, () => {
+  const failover = await timed(scene, async () => {
     if (isCut) cutOff(scene, "b", true);
-    else scene.servers.b.kill();
+    else await killForGood(scene, "b");
     return writers.served("a");
   });
   if (scene.setup.lossBytes === null) await assertServesAll(scene, "a");

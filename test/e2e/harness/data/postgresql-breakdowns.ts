@@ -37,7 +37,7 @@ function signalAll({ on }: DataScene, site: HostName, signal: NodeJS.Signals): v
 const killed: Act = async (scene, { primary, standby }) => {
   scene.servers[primary].kill();
   await scene.writers.served(standby);
-  await assertMovedBecause(scene, /its database has crashed/);
+  await assertMovedBecause(scene, /the database has crashed/);
 };
 
 /** A busy backend does not notice the end of its postmaster. */
@@ -49,7 +49,7 @@ const postmasterKilled: Act = async (scene, { primary, standby }) => {
   process.kill(Number.parseInt(readFileSync(server.file("postmaster.pid"), "utf8"), 10), "SIGKILL");
   await scene.writers.served(standby);
   await ended;
-  await assertMovedBecause(scene, /its database has crashed/);
+  await assertMovedBecause(scene, /the database has crashed/);
 };
 
 /** On a busy machine these may outlast `confirm`, so a failover is no fault. Calling them a crash is. */
@@ -134,7 +134,7 @@ const overloaded: Act = async (scene, { primary }) => {
 
 export const BREAKDOWN_CASES: readonly Case[] = on(
   "breakdown",
-  { ...SYNC, data: { confirmCrash: false }, check: PROBES },
+  { ...SYNC, check: PROBES },
   {
     killed,
     "postmaster-killed": postmasterKilled,

@@ -1,6 +1,6 @@
 /** Reports on the standby that hold up its replay. The cases `none-*` have no reader, for comparing the times. */
 import assert from "node:assert/strict";
-import { databaseKilled, switchover } from "./acts.js";
+import { databaseKilledForGood, switchover } from "./acts.js";
 import { type Case, on } from "./cases.js";
 import { boot, powerOff } from "./faults.js";
 import type { Act } from "./play.js";
@@ -63,10 +63,10 @@ export function readerCases(setup: Setup): Case[] {
     { ...setup, data: { apply: "1s" } },
     {
       "none-switchover": switchover,
-      "none-failover": databaseKilled,
+      "none-failover": databaseKilledForGood,
       "snapshot-switchover": withReader("snapshot", switchover),
-      "lock-failover": withReader("lock", databaseKilled),
-      "pin-failover": withReader("pin", databaseKilled),
+      "lock-failover": withReader("lock", databaseKilledForGood),
+      "pin-failover": withReader("pin", databaseKilledForGood),
       "backlog-failover": withReader("snapshot", lostAfterBacklog),
     },
   );

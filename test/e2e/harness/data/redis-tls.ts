@@ -10,7 +10,7 @@ import { HOSTS, VIP } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { switchover } from "./acts.js";
 import { ASYNC, type Case, on as casesOn } from "./cases.js";
-import { powerOff, startPointsman } from "./faults.js";
+import { killForGood, powerOff, startPointsman } from "./faults.js";
 import type { Act } from "./play.js";
 import type { Redis } from "./redis.js";
 import type { DataScene, Servers } from "./scene.js";
@@ -60,7 +60,7 @@ const move: Act = async (scene, roles) => {
 };
 
 const failover: Act = async (scene, { primary, standby }) => {
-  scene.servers[primary].kill();
+  await killForGood(scene, primary);
   await scene.writers.served(standby);
   await assertEncrypted(scene);
 };

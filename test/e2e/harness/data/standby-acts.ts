@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DATA_TARGET, DISCARD_MAX } from "../../../../src/core/model/database/data.js";
 import { GROUP } from "../tickets/scene.js";
 import { switchover } from "./acts.js";
-import { boot, breakReplication, powerOff, startPointsman } from "./faults.js";
+import { boot, breakReplication, killForGood, powerOff, startPointsman } from "./faults.js";
 import type { Act, Roles } from "./play.js";
 import { type DataScene, dataAt } from "./scene.js";
 
@@ -51,7 +51,7 @@ export const withinLoss: Act = async (scene, { primary, standby }) => {
   const repair = breakReplication(scene, standby);
   await sleep(2500);
   const row = scene.writers.latest("outside", primary, 0) ?? assert.fail();
-  scene.servers[primary].kill();
+  await killForGood(scene, primary);
   await scene.writers.served(standby);
   assert.equal(await scene.servers[standby].has(row.id), false, "the standby was not behind");
   repair();
@@ -66,23 +66,26 @@ export async function whenCaughtUp({ setup, writers }: DataScene, fault: () => P
   writers.run();
 }
 
-/** Kills the primary when it is ahead by too little to ask. Returns the repair of the replication. */
-async function killAhead(scene: DataScene, { primary, standby }: Roles): Promise<() => void> {
+/** Kills the primary when it is ahead by too little to ask. Waits for the failover, and for `meanwhile`. */
+async function failOverAhead(
+  scene: DataScene,
+  { primary, standby }: Roles,
+  meanwhile?: () => Promise<void>,
+): Promise<void> {
   let repair = (): void => {};
+  let killed: Promise<void> | undefined;
   await whenCaughtUp(scene, async () => {
     repair = breakReplication(scene, standby);
     await scene.servers[primary].fill(1);
-    scene.servers[primary].kill();
+    killed = killForGood(scene, primary);
   });
-  return repair;
+  await Promise.all([killed, meanwhile?.(), scene.writers.served(standby)]);
+  repair();
 }
 
 /** The old primary is rewound right after the promotion. */
-export const rejoinAtOnce: Act = async (scene, roles) => {
-  const repair = await killAhead(scene, roles);
-  await Promise.all([scene.servers[roles.primary].during("rewind"), scene.writers.served(roles.standby)]);
-  repair();
-};
+export const rejoinAtOnce: Act = (scene, roles) =>
+  failOverAhead(scene, roles, () => scene.servers[roles.primary].during("rewind"));
 
 interface Obstacle {
   /** The old primary's file with the writers' rows. */
@@ -95,9 +98,7 @@ interface Obstacle {
 /** Fails over while something prevents every rewind and copy. The old primary must keep its data. */
 export async function rebuildFails(scene: DataScene, roles: Roles, obstacle: Obstacle): Promise<void> {
   const found = await scene.checkAgents();
-  const repair = await killAhead(scene, roles);
-  await scene.writers.served(roles.standby);
-  repair();
+  await failOverAhead(scene, roles);
   const { rejoinFailure = "" } = await scene.rejoinTried(roles.primary);
   assert.ok(existsSync(obstacle.table), `the old primary is erased, and not rebuilt: ${rejoinFailure}`);
   assert.match(rejoinFailure, obstacle.warning);

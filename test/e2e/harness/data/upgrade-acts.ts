@@ -8,7 +8,7 @@ import type { HostName } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { LEASE_MS } from "./acts.js";
 import { ASYNC, type Case, on, SYNC } from "./cases.js";
-import { stopDatabase } from "./faults.js";
+import { failoverBegun, preventStart, stopDatabase } from "./faults.js";
 import type { PatroniMember } from "./patroni-member.js";
 import type { Act } from "./play.js";
 import type { Postgresql } from "./postgresql.js";
@@ -95,12 +95,15 @@ const unloggedTables: Act = async (scene, { primary }) => {
   );
 };
 
+/** When the hold ends, the agent tries to start the server first. */
 const stillDown: Act = async (scene, { primary, standby }) => {
   const pages = await hold(scene);
   await stopDatabase(scene, primary);
+  const repair = preventStart(scene, primary);
   await sleep(LEASE_MS);
   assert.equal(pages(), "");
   await scene.order(RESUME);
+  await failoverBegun(scene, primary).finally(repair);
   await scene.writers.served(standby);
   await until("the failover pages", () => pages().includes("switch_done"));
 };
