@@ -62,7 +62,7 @@ for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
       const decision = (await scene.history()).slice(before.length).find(({ kind }) => kind === "decision");
       assert.match(
         decision?.detail.join("\n") ?? "",
-        /agent \w+ is reporting, but has let no traffic in for \d/,
+        /agent \w+ is reporting, but lets no traffic in although its site is primary/,
       );
     });
   });

@@ -90,7 +90,7 @@ test("witnesses that lack something, a mistyped check and a slow gate can be reh
   assert.match(await play(plain, "kill a", "freeze w-a", "end"), /^freeze w-a: it was killed before/);
   assert.match(
     await play("agents/pointsman.yaml", "stall agent:a-1", "expect primary b within 20s"),
-    /has let no traffic in/,
+    /lets no traffic in although its site is primary/,
   );
 });
 

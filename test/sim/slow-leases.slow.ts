@@ -76,7 +76,10 @@ for (const profile of ["fast", "wan"] as const)
     assert.equal(sites.at(-1), "b");
     assert.match(reasons.join("; "), /^[^;]*failover[^;]* to b/);
     const { evidence = [] } = world.processes[0]?.witness?.state.groups["shop"]?.plan ?? {};
-    assert.match(evidence.join("\n"), /agent a-1 is reporting, but has let no traffic in for/);
+    assert.match(
+      evidence.join("\n"),
+      /agent a-1 is reporting, but lets no traffic in although its site is primary/,
+    );
   });
 
 test("between two sites that are both too slow to serve the group does not go back and forth", () => {
