@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";
-import { databaseKilled } from "./harness/data/acts.js";
+import { databaseKilled, databaseKilledForGood } from "./harness/data/acts.js";
 import { play } from "./harness/data/play.js";
 import { POSTGRESQL } from "./harness/data/postgresql.js";
 import { REDIS } from "./harness/data/redis.js";
@@ -37,7 +37,7 @@ test("Redis fails over, and a change to `loss: none` is refused with its reason"
 }, async (t) => {
   const scene = await DataScene.create(REDIS, REDIS.versions["debian"] ?? "", { lossBytes: 1 << 20 });
   t.after(() => scene.destroy());
-  t.diagnostic(JSON.stringify(await play(scene, databaseKilled)));
+  t.diagnostic(JSON.stringify(await play(scene, databaseKilledForGood)));
   const host = scene.on.host("c");
   const file = host.outside("/etc/pointsman/next.yaml");
   const text = readFileSync(host.outside("/etc/pointsman/pointsman.yaml"), "utf8");

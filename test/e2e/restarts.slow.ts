@@ -1,5 +1,6 @@
 /** With the guided setup and no hold, restarts and reinstalled packages move nothing and page nobody. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { skipWithout } from "../support/programs.js";
 import { always, until } from "../support/until.js";
@@ -157,6 +158,14 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
       if (name in PACKAGES)
         await calmly("its package is reinstalled", async () => {
           await useArchive(a);
+          // The packages' scripts use these units, which the lab's machines lack.
+          const umbrella = "/lib/systemd/system/postgresql.service";
+          if (name === "PostgreSQL") a.write(umbrella, readFileSync(umbrella));
+          else
+            await a.run(
+              `cd "$(dirname "$(systemctl show -P FragmentPath mariadb)")"; ln -s mariadb.service mysql.service`,
+            );
+          await a.run("systemctl daemon-reload");
           const before = await a.run(`systemctl show -p MainPID ${unit}`);
           await a.run(`apt-get install --reinstall ${PACKAGES[name]}`);
           assert.notEqual(await a.run(`systemctl show -p MainPID ${unit}`), before);

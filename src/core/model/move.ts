@@ -62,6 +62,20 @@ export function movesOf({ moves = [] }: GroupState): Move[] {
   return moves.flatMap((text) => readMove(text) ?? []);
 }
 
+export function moveBefore(state: GroupState, plan: Plan): Move | undefined {
+  return movesOf(state).findLast(({ epoch }) => epoch < plan.epoch);
+}
+
+/** Whether it is an automatic failover that was called off. */
+export function isUndone(move: Move | Plan | undefined): boolean {
+  return move?.kind === "failover" && move.status === "rolled_back" && move.by === "policy";
+}
+
+/** Whether the plan follows a failover that was called off. Its site has only just failed, so nobody insists on it. */
+export function isReturn(state: GroupState, plan: Plan): boolean {
+  return plan.kind === "rollback" && isUndone(moveBefore(state, plan));
+}
+
 /** From the decision, or the end of the drain, until the traffic was moved and the service ran; null if it failed. */
 export function switchMsOf({ status, startedAtMs, steps, coldStart }: Move): number | null {
   if (status !== "done") return null;

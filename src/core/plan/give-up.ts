@@ -1,10 +1,11 @@
 /** Closes a plan whose step has failed for good, and tells the operator what to do next. */
+
+import { isReturn } from "../model/move.js";
 import { planName } from "../model/plan-text.js";
 import type { Plan, StepRecord } from "../model/state.js";
 import { needsTicket } from "../model/step.js";
 import { isForcedFailover } from "../model/together.js";
 import { failureOf, isForeignChange } from "./failure.js";
-import { isReturn } from "./regain.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
 export function giveUp(

@@ -11,12 +11,12 @@ import { PRIMARY_SILENT } from "../model/agents/failsafe.js";
 import { agentsAt, agentTarget } from "../model/agents/lease.js";
 import { targetKey } from "../model/config.js";
 import { currentStep, isGranted } from "../model/group.js";
+import { isReturn } from "../model/move.js";
 import type { SiteVerdict } from "../model/observation.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { Plan, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { isPlanned, sharesOf } from "../model/together.js";
 import { failureOf, isForeignChange } from "./failure.js";
-import { isReturn } from "./regain.js";
 import { attemptsOf } from "./steps.js";
 import type { PlanAction, PlanInput } from "./types.js";
 

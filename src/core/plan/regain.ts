@@ -7,11 +7,11 @@
 import type { SiteId } from "../base/ids.js";
 import { agentsAt, agentTarget } from "../model/agents/lease.js";
 import { SILENCE_WAIT_MS, silenceWaitMs } from "../model/agents/service-change.js";
-import { targetKey } from "../model/config.js";
+import { type GroupConfig, type TargetKey, targetKey } from "../model/config.js";
 import { currentStep } from "../model/group.js";
-import { type Move, movesOf } from "../model/move.js";
+import { isUndone, type Move, moveBefore, movesOf } from "../model/move.js";
 import { OLD_SITE_BACK } from "../model/plan-text.js";
-import type { GroupState, Plan, StepOutcome } from "../model/state.js";
+import type { Plan, StepOutcome } from "../model/state.js";
 import type { Mover, PlanInput } from "./types.js";
 
 /** For a fence that has begun. "wait": it must not end just yet. Null: it takes its course. */
@@ -27,19 +27,6 @@ export function regain(input: PlanInput, plan: Plan): StepOutcome | "wait" | nul
   if (!isBack || input.isPartnerPending) return "wait";
   const message = `site ${from} passes its checks again`;
   return { kind: "failed", code: OLD_SITE_BACK, message, retriable: false, detail: "" };
-}
-
-/** Whether the plan follows a failover that was called off. Its site has only just failed, so nobody insists on it. */
-export function isReturn(state: GroupState, plan: Plan): boolean {
-  return plan.kind === "rollback" && isUndone(moveBefore(state, plan));
-}
-
-function isUndone(move: Move | undefined): boolean {
-  return move?.kind === "failover" && move.status === "rolled_back" && move.by === "policy";
-}
-
-function moveBefore(state: GroupState, plan: Plan): Move | undefined {
-  return movesOf(state).findLast(({ epoch }) => epoch < plan.epoch);
 }
 
 function mayRegain({ group, state }: Mover, from: SiteId, nowMs: number): boolean {
@@ -63,7 +50,7 @@ function isUp({ verdicts }: Mover, from: SiteId): boolean {
 
 /** A site also turns up when the fence stops what had failed there, so only an end of silence or a check counts. */
 function hasRecovered({ group, state, verdicts }: Mover, from: SiteId, { startedAtMs }: Plan): boolean {
-  const agents = agentsAt(group, from).map((agent) => targetKey(group.id, from, agentTarget(agent)));
+  const agents = agentKeys(group, from);
   const { targets = [] } = verdicts.find(({ site }) => site === from) ?? {};
   return (
     state.plan?.cause === "silence" ||
@@ -77,12 +64,22 @@ function hasRecovered({ group, state, verdicts }: Mover, from: SiteId, { started
 /** An agent that is heard again confirms the fence at once, but the site's checks need a moment to pass. */
 function isReturning(
   { config, nowMs, isOverdue }: PlanInput,
-  { group, state }: Mover,
+  { group, state, verdicts }: Mover,
   from: SiteId,
 ): boolean {
   const { plan, ticket } = state;
   if (plan?.cause !== "silence" || silenceWaitMs(config, group.id) === 0) return false;
   const { waitMs = 0, stopMs = 0 } = ticket.lease ?? {};
-  const isEarly = nowMs - plan.startedAtMs < waitMs + stopMs + SILENCE_WAIT_MS;
+  const { targets = [] } = verdicts.find(({ site }) => site === from) ?? {};
+  const agents = targets.filter(({ target }) => agentKeys(group, from).includes(target));
+  // An agent that reports a trouble is back too.
+  const backAtMs = agents.every(({ verdict, answer }) => verdict === "up" || answer !== undefined)
+    ? Math.max(plan.startedAtMs, ...agents.map(({ sinceMs }) => sinceMs ?? 0))
+    : Number.POSITIVE_INFINITY;
+  const isEarly = nowMs < Math.min(backAtMs, plan.startedAtMs + waitMs + stopMs) + SILENCE_WAIT_MS;
   return isEarly && agentsAt(group, from).every((agent) => isOverdue?.(agent) === false);
+}
+
+function agentKeys(group: GroupConfig, site: SiteId): readonly TargetKey[] {
+  return agentsAt(group, site).map((agent) => targetKey(group.id, site, agentTarget(agent)));
 }

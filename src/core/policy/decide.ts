@@ -159,7 +159,8 @@ function held(input: PolicyInput, wanted: Wanted): Wanted {
       "hold_blocks",
       `the hold prevents a ${planName(plan)} to ${to}: ${reason}`,
     );
-    if (plan !== "failover" || wanted.from === null) return { kind: "stay", standing };
+    if (plan !== "failover" || wanted.from === null || input.group.mode === "approve")
+      return { kind: "stay", standing };
     // A copy would evaluate the lazy evidence.
     return { kind: "stay", standing: Object.assign(standing, { withheld: { to, needsFitData: false } }) };
   }

@@ -32,8 +32,9 @@ import {
   takenFrom,
 } from "../model/group.js";
 import type { CommandOf } from "../model/log/command.js";
+import { FIELDS_VERSION, logVersionOf } from "../model/log/log-version.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
-import { keepsMoves } from "../model/move.js";
+import { isReturn, keepsMoves } from "../model/move.js";
 import { describeDone, howItEnded, planName } from "../model/plan-text.js";
 import { leavesFailedSite } from "../model/primary-checks.js";
 import type {
@@ -446,8 +447,9 @@ function failedSitesAfter(
 ): readonly SiteId[] {
   if (status === "done") return group.failedSites.filter((site) => site !== plan.to);
   if (plan.isOfLiveService) return group.failedSites;
+  const isFailedReturn = logVersionOf(state) >= FIELDS_VERSION && isReturn(group, plan);
   const blamed =
-    plan.kind === "failover" || plan.kind === "initial" || plan.isForShutdown
+    plan.kind === "failover" || plan.kind === "initial" || plan.isForShutdown || isFailedReturn
       ? isGranted(group, plan)
       : (plan.kind === "failback" || isPolicySwitchover(state, plan.kind, plan.by)) &&
         currentStep(plan)?.step !== "precheck";

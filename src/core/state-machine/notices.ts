@@ -20,6 +20,7 @@ import {
   PRIMARY_UNKNOWN_VERSION,
   PROMPT_SERVED_VERSION,
 } from "../model/log/log-version.js";
+import { isUndone } from "../model/move.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
@@ -222,6 +223,8 @@ function ofGroup(
   if (event === undefined) return [];
   const { plan } = group;
   if (plan === null || !event.startsWith("switch_")) return [{ event, ...common }];
+  // The rollback that follows reports how a failover that was called off ends.
+  if (isUndone(plan) && plan.aborted === null && logVersionOf(state) >= FIELDS_VERSION) return [];
   // Choosing the first primary moves nothing, so only its failure is reported.
   if (plan.kind === "initial" && event !== "switch_failed") return [];
   const move = { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch };

@@ -88,7 +88,7 @@ test("an interrupted add leaves an observed group that cannot be enabled, and co
   assert.deepEqual([mode, fence], ["observe", { agent: { requests: "2s", stop: "30s" } }]);
   assert.deepEqual(sites.b, {
     agents: "web-b",
-    targets: { service: { tcp: `${B}:${port}`, confirm: "3s", timeout: "1s" } },
+    targets: { service: { tcp: `${B}:${port}`, confirm: "3s" } },
   });
   // A released `join` reads only the first part, and must find nothing to guard there.
   const managed = { address: "127.0.0.50/8", tcp: [], udp: [], units: ["api-worker.service", "api.timer"] };

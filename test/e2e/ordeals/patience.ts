@@ -11,5 +11,5 @@ export const LONG_LEASE = { profile: "wan", viewTimeout: "16s", lease: `${LONG_L
 
 export const STEADY_LEADER = { ...LONG_LEASE, electionMin: "4s", electionMax: "6s" } as const;
 
-/** Those of the guided setup. */
+/** The guided setup's `confirm`, with a stated `timeout`, which keeps each play short. */
 export const PATIENT_PROBES = { confirm: "3s", timeout: "1s" } as const;

@@ -1,6 +1,6 @@
 /** Finds what would explain a group's failing checks among the host's units. Pure, apart from the memory of crashes. */
 import type { ServiceChange, ServiceState } from "../../../core/model/agents/service-change.js";
-import type { Unit } from "./systemctl.js";
+import { isActive, type Unit } from "./systemctl.js";
 import { UnitWatch, WATCHED_PROPERTIES } from "./unit-watch.js";
 
 export const CHANGE_PROPERTIES = [...WATCHED_PROPERTIES, "Type", "ActiveEnterTimestampMonotonic"] as const;
@@ -8,8 +8,6 @@ export type ChangingUnit = Pick<Unit, (typeof CHANGE_PROPERTIES)[number]>;
 
 /** A unit that stopped or started this long before the first failed check may still be its cause. Unit: ms. */
 const BEFORE_MS = 10_000;
-/** The first prompt may come a little before systemd has noted the cause. Unit: ms. */
-const AFTER_MS = 1000;
 /** Crashes that are further apart are no loop. Unit: ms. */
 const FORGET_MS = 60_000;
 
@@ -26,7 +24,7 @@ export class UnitChanges {
 
   /**
    * `isBehindCheck`: the unit listens on a checked port. Any other daemon may be what that one depends on, as PHP-FPM
-   * is for nginx. That is a guess, so only a restart or stop that came with the failure counts, and never a crash.
+   * is for nginx. That is a guess, so neither a crash counts, nor what began long before the failure.
    */
   of(name: string, unit: ChangingUnit, isBehindCheck: boolean, moment: Moment): ServiceChange | undefined {
     const state = this.#stateOf(name, unit, moment);
@@ -35,9 +33,12 @@ export class UnitChanges {
     if (isBehindCheck) return change;
     if (state === "crashed" || unit.Type === "oneshot") return undefined;
     // systemd forgets the times of a stopped unit that nothing refers to.
-    const beganMs = msOf(unit.ActiveExitTimestampMonotonic) || msOf(unit.InactiveExitTimestampMonotonic);
-    const isOld = state === "stopped" && beganMs > 0 && beganMs < moment.failingSinceMs - BEFORE_MS;
-    return isOld || beganMs > moment.failingSinceMs + AFTER_MS ? undefined : change;
+    const changedMs = Math.max(
+      msOf(unit.ActiveExitTimestampMonotonic),
+      msOf(unit.InactiveExitTimestampMonotonic),
+    );
+    const isOld = !isActive(unit) && changedMs > 0 && changedMs < moment.failingSinceMs - BEFORE_MS;
+    return isOld ? undefined : change;
   }
 
   #stateOf(

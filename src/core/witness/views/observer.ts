@@ -88,6 +88,7 @@ export class Observer {
     this.clientProbes.onTick(stalled, busy);
     this.#beatRelay.onTick();
     this.failureAges.onTick();
+    this.waits.onTick();
     this.discovery.onTick();
     this.preflights.onTick();
     this.viewExchange.onTick();

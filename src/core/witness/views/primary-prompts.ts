@@ -34,11 +34,12 @@ export class PrimaryPrompts {
   onProbed(target: TargetKey, { kind }: ProbeResult): void {
     if (kind === "ok" || kind === "failed") return void this.#failing.delete(target);
     if (this.#failing.has(target)) return;
-    const agents = this.#agentsBehind(target);
+    const { agents, isLate } = this.#behind(target);
     if (agents.length === 0) return;
     const { monoMs } = this.#context;
-    this.#failing.set(target, { sinceMs: monoMs, dueMs: monoMs + (kind === "definite" ? 1 : 2) * PROMPT_MS });
-    if (kind === "definite") this.#prompt(agents);
+    const isUrgent = kind === "definite" || isLate;
+    this.#failing.set(target, { sinceMs: monoMs, dueMs: monoMs + (isUrgent ? 1 : 2) * PROMPT_MS });
+    if (isUrgent) this.#prompt(agents);
   }
 
   onTick(): void {
@@ -46,7 +47,7 @@ export class PrimaryPrompts {
     for (const [target, failure] of this.#failing) {
       if (monoMs < failure.dueMs) continue;
       failure.dueMs = monoMs + PROMPT_MS;
-      const agents = this.#agentsBehind(target);
+      const { agents } = this.#behind(target);
       if (agents.length === 0) this.#failing.delete(target);
       else if (monoMs - failure.sinceMs < LAST_PROMPT_MS) this.#prompt(agents);
     }
@@ -61,16 +62,18 @@ export class PrimaryPrompts {
     }
   }
 
-  #agentsBehind(target: TargetKey): readonly string[] {
+  /** `isLate`: the check's first silence has already lasted for seconds, so it is no lost packet. */
+  #behind(target: TargetKey): { readonly agents: readonly string[]; readonly isLate: boolean } {
     const { config, groups } = this.#context.state;
     const group = config === null ? undefined : findGroup(config, groupOfTarget(target));
     const state = group?.fence.kind === "agent" ? lookup(groups, group.id) : undefined;
     const site = state?.ticket.site ?? state?.observed?.site;
-    if (group === undefined || state === undefined || site == null || runningPlan(state) !== null) return [];
+    if (group === undefined || state === undefined || site == null || runningPlan(state) !== null)
+      return { agents: [], isLate: false };
     const checks = group.sites.find((at) => at.site === site)?.targets.filter(isRequiredOfPrimary) ?? [];
-    const isBehind = isClientKey(target)
-      ? group.client !== undefined
-      : checks.some(({ id }) => targetKey(group.id, site, id) === target);
-    return isBehind ? agentsAt(group, site) : [];
+    const check = isClientKey(target)
+      ? group.client
+      : checks.find(({ id }) => targetKey(group.id, site, id) === target);
+    return { agents: check === undefined ? [] : agentsAt(group, site), isLate: check?.lateMs !== undefined };
   }
 }

@@ -73,6 +73,14 @@ export class ServiceChanges {
     return agentsAt(group, site).flatMap((agent) => this.of(group, site, agent) ?? [])[0];
   }
 
+  hasCrashed(group: GroupConfig, site: SiteId): boolean {
+    return agentsAt(group, site).some((agent) => {
+      const heard = this.#heard.get(agent);
+      const change = heard?.changes.get(group.id);
+      return change?.state === "crashed" && change.lastMs === heard?.atMs;
+    });
+  }
+
   /** Whether an agent of the site is heard again after a silence, so recently that its checks cannot show it yet. */
   isJustBack(group: GroupConfig, site: SiteId): boolean {
     return agentsAt(group, site).some((agent) => {

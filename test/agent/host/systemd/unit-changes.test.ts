@@ -61,13 +61,15 @@ test("a crash that systemd repairs is a restart, until it keeps happening", () =
   assert.deepEqual(states, ["restarting", "restarting", "restarting", "crashed"]);
 });
 
-test("another daemon counts only for a restart or a stop that came with the failure", () => {
+test("another daemon counts only for a restart or a stop that is no older than the failure", () => {
   const other = (unit: Partial<ChangingUnit>) => stateOf(unit, { isBehindCheck: false });
   const restarting = { ...LEFT, ActiveState: "activating", Job: "7" };
   assert.equal(other(restarting), "restarting");
   assert.equal(other(STOPPED), "stopped");
   assert.equal(other(FAILED), undefined);
   assert.equal(other({ ...restarting, Type: "oneshot" }), undefined);
-  assert.equal(other({ ...restarting, ActiveExitTimestampMonotonic: at(1005) }), undefined);
+  assert.equal(other({ ...restarting, ActiveExitTimestampMonotonic: at(1005) }), "restarting");
+  const stuck = { ActiveExitTimestampMonotonic: at(900), InactiveExitTimestampMonotonic: at(901) };
+  assert.equal(other({ ...restarting, ...stuck }), undefined);
   assert.equal(other({ ...STOPPED, ActiveExitTimestampMonotonic: at(900) }), undefined);
 });
