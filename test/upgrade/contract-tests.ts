@@ -14,6 +14,7 @@ const BROKEN: readonly RegExp[] = [
   /^pointsman init --out: "\." by default$/,
   /\.fence: "none" by default$|^unfenced$/,
   /\.maxClockDrift: "1%" by default$/,
+  /\.client\.timeout: "3s" by default$|\.confirmCrash: true by default$/,
 ];
 
 function lost(before: readonly string[], now: readonly string[]): string[] {
