@@ -47,7 +47,7 @@ function calmActs(t: TestContext, lab: Lab, messages: readonly Message[], isServ
 /** Each start then outlasts `confirm`, and the time after which an outage pages. */
 function slowDown(host: Machine, unit: string, seconds: number): Promise<void> {
   return host.addUnits({
-    [`${unit}.service.d/slow.conf`]: `[Service]\nTimeoutStartSec=infinity\nExecStartPre=/bin/sleep ${seconds}`,
+    [`${unit}.service.d/slow.conf`]: `[Service]\nTimeoutStartSec=infinity\nExecStartPre=+/bin/sleep ${seconds}`,
   });
 }
 
