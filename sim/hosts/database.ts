@@ -462,6 +462,8 @@ export class Database {
     const { agenda, network, dice } = this.machine;
     const from = this.peer(this.upstream);
     if (from?.isWorking !== true || this.ailments.has("stalled")) return;
+    // The end of a fault may have started the database of a machine that has since been scrapped.
+    if (!this.machine.peers().includes(this)) return;
     if (!this.#canFollow(from)) return this.#disconnect();
     const most = this.ailments.has("slow") ? Number(dice.chance(0.3)) : 12;
     const length = Math.min(from.log.length, this.log.length + most);

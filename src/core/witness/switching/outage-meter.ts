@@ -310,8 +310,13 @@ export class OutageMeter {
     const othersSawItSooner = [state.notServed?.sinceMs, downSinceMs].some(
       (sinceMs) => sinceMs != null && nowMs - sinceMs > monoMs - atMonoMs,
     );
-    // A witness that does not see the failure cannot date it.
-    const isUndated = othersSawItSooner || (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong);
+    // A witness cannot date a failure that it does not see, or that it long took for one of its own path.
+    const wasOutvoted = seen.targets.some(
+      ({ target, required, verdict }) =>
+        required && verdict === "down" && this.#parts.failureAges.isOutvoted(target),
+    );
+    const isUndated =
+      othersSawItSooner || wasOutvoted || (leavesFailedSite(plan) && failing.length === 0 && !isTakenAlong);
     const intervalsMs = group.sites.flatMap(({ targets }) => targets.map(({ intervalMs }) => intervalMs));
     const start: Start = {
       planAtMs: plan.startedAtMs,
