@@ -31,7 +31,7 @@ export const PATIENCE: readonly Mutant[] = [
     "a restart is waited for without a limit",
     OVERDUE,
     "endless restart",
-    waits("ageMs < RESTART_WAIT_MS", "true"),
+    waits("site) >= RESTART_WAIT_MS", "site) < 0"),
   ),
   bug(
     "PA4",
@@ -117,5 +117,19 @@ export const PATIENCE: readonly Mutant[] = [
     NEEDLESS,
     "leaves a database to systemd",
     agent("database/downtime", "return isRestarting === true", "return false"),
+  ),
+  bug(
+    "PA17",
+    "only the leader remembers when the checks first failed",
+    OVERDUE,
+    "elected between two restarts",
+    witness("views/observer", "this.waits.onTick();", ""),
+  ),
+  bug(
+    "PA18",
+    "a partner's restart hides a crash",
+    OVERDUE,
+    "partner's restart",
+    waits("this.changes.hasCrashed(one, site)", "false"),
   ),
 ];
