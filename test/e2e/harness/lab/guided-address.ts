@@ -27,7 +27,7 @@ export async function protectAddress(lab: Lab, options: string): Promise<readonl
       if (prompt !== "> ") return prompt.includes("[y/N]") ? "y" : undefined;
       const question = terminal.output.split("\n").at(-2) ?? "";
       if (question.startsWith("Password")) return a.read("/etc/pointsman/shop.secret").trim();
-      if (question.includes("(systemd units)")) return /--units (\S+)/.exec(options)?.[1];
+      if (question.includes("(systemd units)")) return /--units (\S+)/.exec(options)?.[1] ?? "";
       return question.startsWith("Run them now?") ? "yes" : "";
     });
     return terminal;
