@@ -54,6 +54,14 @@ const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean
   ["ready", ({ kind, group, message }) => isNote({ kind }) && message.startsWith(`${group} is ready `)],
 ];
 
+/** Such a failover is reported as failed only during an upgrade. */
+function isCalledOff({ kind, message }: AuditRecord): boolean {
+  return (
+    kind === "plan_rolled_back" &&
+    /^failover .*(was called off|moves together with .* rolled back)/.test(message)
+  );
+}
+
 const IMPLIED_BY: Partial<Record<NotifyEvent, NotifyEvent>> = {
   data_set_aside: "switch_done",
   gate_gap: "not_ready",
@@ -138,12 +146,15 @@ export class Notifications {
     const wanted = records.filter(({ group }) => group === null || groups.length === 0 || group === "shop");
     const counts = RECORDS.map(([event, fits]) => [event, wanted.filter(fits).length] as const);
     return [...counts, ["credentials", 1] as const].flatMap(([event, count]) => {
-      const happened = events.includes(IMPLIED_BY[event] ?? event) ? count : 0;
       let told = 0;
       for (const { digest } of got) {
         told += digest.omitted[event] ?? 0;
         for (const notice of digest.notices) if (notice.event === event) told += notice.count;
       }
+      const least = count - (event === "switch_failed" ? wanted.filter(isCalledOff).length : 0);
+      const happened = events.includes(IMPLIED_BY[event] ?? event)
+        ? Math.min(count, Math.max(least, told))
+        : 0;
       return isWrong(told, happened) ? [`${id} was notified of ${event} ${told} times, not ${happened}`] : [];
     });
   }
