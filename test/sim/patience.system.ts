@@ -144,8 +144,11 @@ test("a failover that is called off pages nobody", () => {
 });
 
 test("an old site that returns with a failing check delays the fence by at most 10 s", () => {
-  const scene = impatientScene();
-  returnsDuringFence(scene, () => scene.world.outside.set("shop/a/web", "silent"));
+  // Without a `data.wait`, the fence waits for no returning site.
+  const scene = impatientScene({ dataWaitMs: 3000 });
+  returnsDuringFence(scene);
+  scene.world.outside.set("shop/a/web", "silent");
+  assert.equal(scene.group()?.plan?.cause, "silence");
   scene.movesTo("b", "shop", 14_000);
 });
 
